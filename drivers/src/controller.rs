@@ -35,76 +35,36 @@
 //! | a witness | `with_witness` | `WitnessController` on the third chip | `witness` |
 //! | frames of up to 64 bytes | a CAN FD bus | [`Memory::with_long_frames`] | |
 
-mod binding;
-mod board;
-mod board_timer;
-mod check;
-mod commands;
-mod cycle;
-mod filters;
-mod flash;
-mod frame_data;
-mod handle;
-mod hardware;
-mod inputs;
-#[cfg(feature = "sealed")]
-mod key;
-mod link;
-mod listener;
-mod memory;
-mod node;
-mod outputs;
-mod pins;
-mod report;
-mod run;
-mod second_bus;
-mod service;
-mod settings;
-mod setup_error;
-#[doc(hidden)]
-pub mod stm32;
+// Both languages share the modules here, each of which has the declaration, the state and the rules
+// of one subject. Start reading at `cycle`. `rust` is the binding for Rust, and the module
+// `controller` of the C library is the one for C.
+pub(crate) mod binding;
+pub(crate) mod commands;
+pub(crate) mod cycle;
+pub(crate) mod error_code;
+mod error_text;
+pub(crate) mod health;
+pub(crate) mod identifiers;
+pub(crate) mod inputs;
+pub(crate) mod maintenance;
+pub(crate) mod outputs;
+pub(crate) mod pins;
+mod progress;
+#[cfg(feature = "controller")]
+mod rust;
+pub(crate) mod setup;
+#[cfg(feature = "can")]
+pub(crate) mod timeouts;
 #[cfg(feature = "time")]
-mod timers;
-#[cfg(feature = "witness")]
-mod witness;
+pub(crate) mod timers;
+pub(crate) mod warning;
 
-pub use self::board::Board;
-pub use self::board_timer::{BoardTimer, TimerRegisters, TimerState};
-pub use self::check::BoardCheck;
-pub use self::commands::CommandInput;
-pub use self::cycle::Cycle;
-pub use self::filters::IdMask;
-pub use self::flash::FlashFailed;
-pub use self::frame_data::LongFrameMemory;
-pub use self::handle::{Handle, View};
-pub use self::inputs::Input;
-#[cfg(feature = "testing")]
-pub(crate) use self::inputs::Page;
-#[cfg(feature = "sealed")]
-pub use self::key::KeyMemory;
-pub use self::memory::Memory;
-pub use self::outputs::Output;
-#[cfg(feature = "testing")]
-pub(crate) use self::pins::PINS;
-pub use self::pins::Pin;
-pub use self::report::{Reason, Report, Warning};
-pub use self::run::Controller;
-pub use self::second_bus::SecondBusMemory;
-pub use self::service::Button;
-pub use self::settings::Settings;
-pub use self::setup_error::SetupError;
-#[cfg(feature = "witness")]
-pub use self::witness::{WitnessController, WitnessMemory};
-pub use crate::engine::controller::EXTENDED;
-pub use crate::engine::timing::FlashTiming;
-#[doc(no_inline)]
-pub use crate::transport::can::CanConfig;
+#[cfg(feature = "controller")]
+pub use self::rust::*;
+
+/// The maximum number of CAN buses of a board.
+pub(crate) const BUSES: usize = 2;
 
 /// The most bytes in a classic frame, and in one of CAN FD.
 const CLASSIC_DATA: usize = 8;
 const FD_DATA: usize = 64;
-
-/// Returns the most bytes in a frame on this bus.
-const fn data_limit(bus: CanConfig) -> usize {
-    if bus.is_fd() { FD_DATA } else { CLASSIC_DATA }
-}

@@ -4,10 +4,37 @@
 pub use quoring_core::Late;
 pub use quoring_ring::Memory;
 
-pub use crate::engine::controller;
 pub use crate::engine::diagnosis::Symptoms;
 pub use crate::engine::timing;
 pub use crate::plain::memory::{Parts, Sizes};
 #[cfg(feature = "std")]
 pub use crate::readable::Readable;
 pub use crate::sizes::{checked_entries, checked_ring, peers_of, usual_entries};
+
+/// The parts of the controller that a binding uses.
+pub mod controller {
+    pub use crate::controller::binding::{Binding, BoundNode, CommandBinding, MaintenanceBinding, OutgoingFrame};
+    pub use crate::controller::commands::{
+        CommandQueue, EncodedCommand, NoCommand, QueueCounters, QueuedFrame, SubmitRight, forward_commands,
+        report_oversized_command,
+    };
+    pub use crate::controller::cycle::{ControllerState, report_failure, step};
+    pub use crate::controller::error_code::ErrorCode;
+    pub use crate::controller::health::{CYCLE, CycleSettings, EVENT_WARNING};
+    pub use crate::controller::identifiers::{EXTENDED, FrameAddress, ReservedIds};
+    pub use crate::controller::inputs::{
+        Input, InputKind, InputReceiver, InputSlot, InputState, Mailbox, MissingInputUse, ReceivedFrame,
+    };
+    pub use crate::controller::maintenance::{
+        BEGIN, BOARDS, BoardReason, ERASE, Maintenance, MaintenanceFrame, MaintenanceInbox, MaintenanceSettings,
+        is_valid_health_id,
+    };
+    pub use crate::controller::outputs::{Output, OutputSlot, OutputState};
+    pub use crate::controller::pins::{Pin, PinState};
+    pub use crate::controller::setup::{Declarations, Mistake};
+    #[cfg(feature = "can")]
+    pub use crate::controller::timeouts::{BoardTiming, DEFAULT_BUS_LOAD, HIGHEST_BUS_LOAD};
+    #[cfg(feature = "time")]
+    pub use crate::controller::timers::{Timers, follow_deadline};
+    pub use crate::controller::warning::{CycleWarning, WarningKind};
+}

@@ -1,12 +1,8 @@
 /* The controller on one board of world.h, whose frames and pin the test plays itself.
  * controller_machines.c has whole machines. */
-#define _DEFAULT_SOURCE
-#include <signal.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <unistd.h>
 
-#include "controller_parts.h"
+#include "quoring_controller.h"
 #include "quoring_witness.h"
 #include "world.h"
 
@@ -38,9 +34,13 @@ static struct test {
     sent_t sent[2][0x800];
     bool is_bus_full;
     uint64_t pin_end_us;
-    uint32_t margin_us;        /* that the port declares */
-    uint32_t hidden_margin_us; /* that the product subtracts */
-    uint64_t output_end_us;    /* of an output with that margin */
+    uint32_t margin_us;      /* that the product subtracts and declares */
+    uint32_t port_margin_us; /* the same for the port */
+    uint64_t output_end_us;  /* of an output with those margins */
+    const quoring_flash_timing_t *flash_timing;
+    unsigned filters;
+    uint32_t filter_mask;
+    int filter_result;
     uint64_t fed_us, longest_hunger_us;
     unsigned resets;
 } test;
@@ -49,7 +49,6 @@ static struct test {
 
 static int send_on(int bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
 {
-    quoring_controller_note_port_end(end_us, 0);
     if (test.is_bus_full) return QUORING_BUSY;
     sent_t *sent = &test.sent[bus][frame->id % 0x800];
     *sent = (sent_t){*frame, flags, end_us, sent->count + 1};
@@ -58,8 +57,20 @@ static int send_on(int bus, const quoring_can_frame_t *frame, uint8_t flags, uin
 
 static int send_first(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us) { return send_on(0, frame, flags, end_us); }
 static int send_second(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us) { return send_on(1, frame, flags, end_us); }
-static void drive_until(uint64_t end_us) { quoring_controller_note_port_end(test.pin_end_us = end_us, 0); }
+static void drive_until(uint64_t end_us) { test.pin_end_us = end_us; }
 static void reset(void) { test.resets++; }
+
+uint32_t quoring_port_margin_us(void) { return test.margin_us; }
+uint32_t quoring_port_own_margin_us(void) { return test.port_margin_us; }
+const quoring_flash_timing_t *quoring_port_flash_timing(void) { return test.flash_timing; }
+
+int quoring_port_command_filter(uint8_t bus, uint32_t id, uint32_t mask, uint8_t flags, void (*on_overrun)(void))
+{
+    (void)bus, (void)id, (void)flags, (void)on_overrun;
+    test.filters++;
+    test.filter_mask = mask;
+    return test.filter_result;
+}
 
 static void feed_watchdog(void)
 {
@@ -80,11 +91,11 @@ static void reset_ram(void)
 {
     memset(&qctl, 0, sizeof qctl);
     memset(&qctl_queue, 0, sizeof qctl_queue);
-    memset(&qctl_service, 0, sizeof qctl_service);
     memset(&test, 0, sizeof test);
     memset(&board->state, 0, sizeof board->state);
     board->config.flash.log_pages = 8;
     test.fed_us = world.now;
+    quoring_omit_commissioning_and_repair(); /* unless the test adds them */
 }
 
 static void new_board(uint8_t nodes)
@@ -94,6 +105,7 @@ static void new_board(uint8_t nodes)
     form = board->config.flash;
     board->chip.form = &form;
     board->config.lease_drift_ppm = 200;
+    board->config.election_timeout_us = SECOND;
     parts = (quoring_board_t){memory, sizeof memory, {send_first, send_second}, drive_until, RELEASE_US, feed_watchdog, NULL, NULL, reset};
     reset_ram();
 }
@@ -190,12 +202,11 @@ static void an_input_takes_only_its_own_frames(void)
     start_with_input((quoring_input_t){.id = INPUT_ID, .size = 2, .flags = QUORING_CAN_EXTENDED});
     hear(INPUT_ID, 1, 1, QUORING_CAN_EXTENDED);
     hear(INPUT_ID, 2, 1, 0);
-    hear(INPUT_ID, 2, 1, QUORING_CAN_EXTENDED | QUORING_CAN_FD);
     hear(INPUT_ID + 1, 2, 1, QUORING_CAN_EXTENDED);
     quoring_controller_hear_second(&(quoring_can_frame_t){INPUT_ID, 2, {1}}, QUORING_CAN_EXTENDED);
     cycle();
     CHECK(test.seen.age_us == UINT64_MAX);
-    hear(INPUT_ID, 64, 5, QUORING_CAN_EXTENDED);
+    hear(INPUT_ID, 64, 5, QUORING_CAN_EXTENDED | QUORING_CAN_FD);
     cycle();
     CHECK(test.seen.count == 1 && test.seen.data[1] == 5 && test.seen.data[2] == 0);
 
@@ -204,72 +215,6 @@ static void an_input_takes_only_its_own_frames(void)
     quoring_controller_hear_second(&(quoring_can_frame_t){INPUT_ID, 1, {2}}, 0);
     cycle();
     CHECK(test.seen.count == 1 && test.seen.data[0] == 2);
-}
-
-/* An access to this page raises a signal, which plays the other side in the middle of a copy. */
-static struct {
-    uint8_t *page;
-    size_t size;
-    void (*action)(void);
-} trap;
-
-static void spring_trap(int signal)
-{
-    (void)signal;
-    CHECK(trap.action);
-    void (*action)(void) = trap.action;
-    trap.action = NULL;
-    mprotect(trap.page, trap.size, PROT_READ | PROT_WRITE);
-    action();
-}
-
-static void set_trap(void (*action)(void))
-{
-    trap.action = action;
-    CHECK(mprotect(trap.page, trap.size, PROT_NONE) == 0);
-}
-
-static void interrupt_with_frame(void) { hear(INPUT_ID, 8, 2, 0); }
-
-static void take_input(void) { qctl_next_input(NULL, &(quoring_binding_input_t){.timeout_us = 0}); }
-
-static bool is_filled_with(const uint8_t *data, uint8_t value) { return data[0] == value && memcmp(data, data + 1, 7) == 0; }
-
-/* The test calls the part of the cycle that copies, so that nothing else springs the trap. */
-static void a_frame_in_the_middle_of_a_copy_tears_nothing(void)
-{
-    trap.size = (size_t)sysconf(_SC_PAGESIZE);
-    uint8_t *pages = mmap(NULL, 2 * trap.size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    struct sigaction before;
-    CHECK(pages != MAP_FAILED && sigaction(SIGSEGV, &(struct sigaction){.sa_handler = spring_trap}, &before) == 0);
-    trap.page = pages + trap.size;
-
-    /* The page begins in the middle of the interrupt's copy of the data. */
-    quoring_input_t *input = (void *)(trap.page - offsetof(quoring_input_t, own.data) - 4);
-    new_board(1);
-    *input = (quoring_input_t){.id = INPUT_ID, .size = 8};
-    quoring_add_input(input);
-    hear(INPUT_ID, 8, 1, 0);
-    /* The loop compares `taken` first, which lies on that page, too. */
-    set_trap(interrupt_with_frame);
-    take_input();
-    CHECK(!trap.action && input->count == 0 && is_filled_with(input->data, 0));
-    take_input();
-    CHECK(input->count == 2 && is_filled_with(input->data, 2));
-
-    /* On two cores, the loop can also come while the listener copies. */
-    quoring_can_frame_t *frame = (void *)(trap.page - offsetof(quoring_can_frame_t, data) - 3);
-    new_board(1);
-    test.input = (quoring_input_t){.id = INPUT_ID, .size = 8};
-    quoring_add_input(&test.input);
-    *frame = (quoring_can_frame_t){INPUT_ID, 8, {3, 3, 3, 3, 3, 3, 3, 3}};
-    set_trap(take_input);
-    quoring_controller_hear(frame, 0);
-    CHECK(!trap.action && test.input.count == 0 && is_filled_with(test.input.data, 0));
-    take_input();
-    CHECK(test.input.count == 1 && is_filled_with(test.input.data, 3));
-    sigaction(SIGSEGV, &before, NULL);
-    munmap(pages, 2 * trap.size);
 }
 
 /* ---- Outputs, the pin, and fitness ----------------------------------------------------------- */
@@ -320,9 +265,9 @@ static void the_pin_ends_before_the_lease(void)
     test.wanted_pin_us = UINT64_MAX;
     cycle();
     CHECK(test.pin_end_us > world.now && test.pin_end_us == quoring_drive_end(quoring_controller_node()) - RELEASE_US);
-    test.wanted_pin_us = world.now + MS;
+    test.wanted_pin_us = world.now + RELEASE_US + MS;
     cycle();
-    CHECK(test.pin_end_us == test.wanted_pin_us);
+    CHECK(test.pin_end_us == test.wanted_pin_us - RELEASE_US);
     test.control = NULL;
     cycle();
     CHECK(test.pin_end_us == 0);
@@ -336,8 +281,6 @@ static void hear_input_for(uint64_t us)
 {
     for (uint64_t end = world.now + us; world.now < end; cycle()) hear(INPUT_ID, 1, 1, 0);
 }
-
-uint32_t quoring_port_margin_us(void) { return test.margin_us; }
 
 static void read_lease_and_want_pin(void)
 {
@@ -359,9 +302,10 @@ static void the_lease_ends_soon_after_the_inputs_but_the_pin_not_before_them(voi
     CHECK(test.pin_end_us - margin_us > inputs_end_us && test.pin_end_us - margin_us <= inputs_end_us + 200 * MS);
 }
 
-/* ---- Margins that the product does not declare ----------------------------------------------- */
+/* ---- Margins --------------------------------------------------------------------------------- */
 
-static uint64_t less_margin(uint64_t end_us) { return end_us > test.hidden_margin_us ? end_us - test.hidden_margin_us : 0; }
+static uint64_t less(uint64_t end_us, uint32_t margin_us) { return end_us > margin_us ? end_us - margin_us : 0; }
+static uint64_t less_margin(uint64_t end_us) { return less(end_us, test.margin_us); }
 static uint64_t own_end(void) { return less_margin(quoring_drive_end(quoring_controller_node())); }
 
 static void drive_own_output(void) { test.output_end_us = own_end(); }
@@ -384,11 +328,7 @@ static void drive_pin_without_and_own_output_with_margin(void)
 static void drive_until_of_custom_port(uint64_t end_us) { test.output_end_us = less_margin(end_us); }
 static void drive_until_before_port(uint64_t end_us) { drive_until(test.output_end_us = less_margin(end_us)); }
 
-static void drive_until_of_port_with_margin(uint64_t end_us)
-{
-    test.output_end_us = less_margin(end_us);
-    quoring_controller_note_port_end(end_us, test.hidden_margin_us);
-}
+static void drive_until_of_port_with_margin(uint64_t end_us) { test.output_end_us = less(end_us, test.port_margin_us); }
 
 static int send_of_custom_port(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
 {
@@ -407,7 +347,7 @@ typedef struct {
     void (*between_cycles)(void);
     void (*drive_until)(uint64_t end_us);
     int (*send_until)(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us);
-    bool is_measured; /* so the lease is longer only by the margin */
+    bool is_of_port;
 } margin_user_t;
 
 static const margin_user_t MARGIN_USERS[] = {
@@ -418,17 +358,17 @@ static const margin_user_t MARGIN_USERS[] = {
     {.control = drive_pin_without_and_send_with_margin},
     {.control = drive_pin_without_and_own_output_with_margin},
     {.control = want_pin, .drive_until = drive_until_of_custom_port},
-    {.control = want_pin, .drive_until = drive_until_before_port, .is_measured = true},
-    {.control = want_pin, .drive_until = drive_until_of_port_with_margin, .is_measured = true},
+    {.control = want_pin, .drive_until = drive_until_before_port},
+    {.control = want_pin, .drive_until = drive_until_of_port_with_margin, .is_of_port = true},
     {.send_until = send_of_custom_port},
-    {.send_until = send_before_port, .is_measured = true},
+    {.send_until = send_before_port},
 };
 
 /* The election timeout is a second, so a full lease has 800 to 900 ms left. */
 static void a_margin_keeps_no_output_off(margin_user_t user, uint32_t margin_us, uint32_t input_timeout_us)
 {
     new_board(1);
-    test.hidden_margin_us = margin_us;
+    *(user.is_of_port ? &test.port_margin_us : &test.margin_us) = margin_us;
     test.control = user.control;
     test.wanted_pin_us = UINT64_MAX;
     test.input = (quoring_input_t){.id = INPUT_ID, .size = 1, .timeout_us = input_timeout_us};
@@ -436,9 +376,7 @@ static void a_margin_keeps_no_output_off(margin_user_t user, uint32_t margin_us,
     quoring_add_input(&test.input);
     if (user.drive_until) parts.drive_until = user.drive_until;
     if (user.send_until) parts.send_until[0] = user.send_until, quoring_add_output(&test.output);
-    EXPECT(open_board(), QUORING_OK);
-    qctl.binding.declared_margin_us = NULL; /* as if this file did not define the function */
-    cycles(5 * SECOND);
+    start();
     uint64_t begin_us = world.now, frame_us = 0;
     while (world.now < begin_us + 8 * SECOND) {
         if (world.now >= frame_us) hear(INPUT_ID, 1, 1, 0), frame_us = world.now + input_timeout_us / 3;
@@ -447,13 +385,13 @@ static void a_margin_keeps_no_output_off(margin_user_t user, uint32_t margin_us,
         if (user.between_cycles) user.between_cycles();
     }
     CHECK(test.output_end_us + margin_us <= quoring_drive_end(quoring_controller_node()));
-    if (user.is_measured) CHECK(test.output_end_us <= world.now + input_timeout_us + 250 * MS);
+    CHECK(test.output_end_us <= world.now + input_timeout_us + RELEASE_US + 250 * MS);
 }
 
 static void a_declared_margin_adds_to_that_of_the_port(void)
 {
     new_board(1);
-    test.margin_us = test.hidden_margin_us = 300 * MS;
+    test.margin_us = test.port_margin_us = 300 * MS;
     test.control = drive_pin_with_margin;
     test.input = (quoring_input_t){.id = INPUT_ID, .size = 1, .timeout_us = 100 * MS};
     quoring_add_input(&test.input);
@@ -565,11 +503,28 @@ static void a_command_ends_once(void)
     CHECK(quoring_controller_read(&test.places[0]));
     cycles(SECOND);
     CHECK(test.endings[0] == 2 && test.places[0].result == QUORING_OK && test.places[0].response_size == 0);
+}
 
+static void a_command_that_is_too_large_switches_the_outputs_off_until_a_reset(void)
+{
     static const uint8_t large[1000];
-    CHECK(quoring_controller_submit(&test.places[0], large, sizeof large));
+    new_board(1);
+    test.control = want_pin;
+    test.wanted_pin_us = UINT64_MAX;
+    start_with_service();
+    size_t limit = quoring_command_limit(&board->config);
+    CHECK(quoring_controller_submit(&test.places[0], large, limit));
     cycles(SECOND);
-    CHECK(test.endings[0] == 3 && test.places[0].result == QUORING_E_TOO_LARGE && board->state.applied == 1);
+    CHECK(test.places[0].result == QUORING_OK && test.pin_end_us > world.now);
+    CHECK(!quoring_controller_submit(&test.places[0], large, limit + 1) && !quoring_controller_drives());
+    for (uint64_t end = world.now + 5 * SECOND; world.now < end;) {
+        cycle();
+        CHECK(test.pin_end_us < world.now);
+    }
+    CHECK(test.endings[0] == 2 && test.places[0].result == QUORING_E_TOO_LARGE && board->state.applied == 1);
+    CHECK(quoring_controller_reason().kind == QUORING_REASON_OVERSIZED_COMMAND);
+    SAYS(reason_text(), "raise `frame`");
+    check_frame("reason: a command is too large", REASON_ID);
 }
 
 static void submit_until_100(void)
@@ -587,7 +542,7 @@ static void a_place_takes_the_next_command_in_the_cycle_of_the_last_result(void)
     start();
     test.control = submit_until_100;
     cycles(SECOND);
-    CHECK(test.endings[0] == 100 && board->state.applied == 100 && board->state.misordered == 0 && !qctl.commands);
+    CHECK(test.endings[0] == 100 && board->state.applied == 100 && board->state.misordered == 0 && !qctl.binding.tables.commands);
 }
 
 static void clear_the_flag_and_submit(void)
@@ -602,7 +557,7 @@ static void a_product_may_clear_has_ended(void)
     start();
     test.control = clear_the_flag_and_submit;
     cycles(5 * SECOND);
-    CHECK(test.endings[0] == 100 && board->state.applied == 100 && !qctl.commands);
+    CHECK(test.endings[0] == 100 && board->state.applied == 100 && !qctl.binding.tables.commands);
 }
 
 static void more_places_than_requests_are_told_so(void)
@@ -650,6 +605,12 @@ static void add_keys(uint8_t size, uint8_t bus)
     for (int key = 0; key < 2; key++) quoring_add_command_input(&test.keys[key]);
 }
 
+static void add_twin(void)
+{
+    test.other_input = (quoring_input_t){.id = INPUT_ID, .size = 2};
+    quoring_add_input(&test.other_input);
+}
+
 static void check_refusal(int line, int error, const char *words)
 {
     expect(__FILE__, line, words, open_board(), error);
@@ -667,16 +628,23 @@ static void check_refusal(int line, int error, const char *words)
 static void wrong_settings_are_named(void)
 {
     const quoring_witness_option_t witness = {{sizeof witness}, 2};
-    REFUSES(test.input.size = 9, QUORING_E_TOO_LARGE, "`size` of an input");
-    REFUSES(test.output.size = 9, QUORING_E_TOO_LARGE, "or an output");
+    REFUSES(test.input.size = 9, QUORING_E_TOO_LARGE, "0x181 on the first bus has a `size` above");
+    REFUSES(test.output.size = 9, QUORING_E_TOO_LARGE, "0x202 on the second bus has a `size` above");
     REFUSES(test.input.bus = 2, QUORING_E_BUS, "`bus` of an input");
     REFUSES(test.output.bus = 2, QUORING_E_BUS, "or an output");
-    REFUSES(add_keys(9, 0), QUORING_E_TOO_LARGE, "`size` of an input");
+    REFUSES(add_keys(9, 0), QUORING_E_TOO_LARGE, "0x181 on the first bus has a `size` above");
     REFUSES(add_keys(1, 1), QUORING_E_BUS, "the same for all command inputs");
     REFUSES(parts.send_until[1] = NULL, QUORING_E_CALLBACK, "the bus of each output");
     REFUSES(test.output.period_us = 0, QUORING_E_TIMEOUTS, "`period_us`");
     REFUSES((parts.drive_until = NULL, board->config.lease_drift_ppm = 0), QUORING_E_TIMEOUTS, "`lease_drift_ppm`");
-    REFUSES((qctl.outputs = NULL, board->config.lease_drift_ppm = 0), QUORING_E_TIMEOUTS, "a pin needs");
+    REFUSES((qctl.binding.tables.outputs = NULL, board->config.lease_drift_ppm = 0), QUORING_E_TIMEOUTS, "a pin needs");
+    REFUSES(test.input.id = 0x800, QUORING_E_TOO_LARGE, "needs QUORING_CAN_EXTENDED");
+    REFUSES(add_twin(), QUORING_E_ARGUMENT, "have the frame 0x181");
+    REFUSES(test.input.id = HEALTH_ID + 15, QUORING_E_ARGUMENT, "0x33F on the first bus matches frames of the cluster or the service");
+    REFUSES(test.output.id = HEALTH_ID - 16, QUORING_E_ARGUMENT, "0x320 on the second bus matches");
+    REFUSES(memset(&qctl, 0, sizeof qctl), QUORING_E_ARGUMENT, "call quoring_add_service()");
+    REFUSES(board->config.election_timeout_us = 0, QUORING_E_TIMEOUTS, "set `election_timeout_us`");
+    REFUSES((add_keys(1, 0), test.filter_result = QUORING_E_TOO_LARGE), QUORING_E_TOO_LARGE, "too few filters");
     REFUSES(quoring_add_service(0x338, 0), QUORING_E_BUS, "`health_id`");
     REFUSES(quoring_add_service(0, 0), QUORING_E_BUS, "`health_id`");
     REFUSES(quoring_add_service(0x800, 0), QUORING_E_BUS, "`health_id`");
@@ -693,6 +661,53 @@ static void wrong_settings_are_named(void)
     CHECK(quoring_controller_step() == UINT64_MAX);
     start();
     EXPECT(open_board(), QUORING_E_ARGUMENT);
+}
+
+static void the_timeouts_are_derived_unless_they_are_set(void)
+{
+    static const quoring_flash_timing_t timing = {4600, 40000, false};
+    const quoring_can_t can = {.option.size = sizeof can, .first_id = 0x680, .bit_rate = 500000};
+    for (uint32_t set_us = 0; set_us <= SECOND; set_us += SECOND) {
+        new_board(3);
+        test.flash_timing = &timing;
+        board->config.election_timeout_us = set_us;
+        quoring_add_can(&board->config, &can);
+        quoring_config_t derived = board->config;
+        EXPECT(quoring_derive_timeouts(&derived, &timing, 50, RELEASE_US, NULL), QUORING_OK);
+        EXPECT(open_board(), QUORING_OK);
+        CHECK(derived.election_timeout_us < SECOND);
+        CHECK(board->config.election_timeout_us == (set_us ? set_us : derived.election_timeout_us));
+    }
+}
+
+static int add_exact_filter(uint8_t bus, uint32_t id, uint8_t flags, void (*on_overrun)(void))
+{
+    return quoring_port_command_filter(bus, id, 0, flags, on_overrun);
+}
+
+static void the_port_gets_one_filter_for_all_pages_of_a_command_input(uint32_t id_mask, bool is_set_up_before)
+{
+    static quoring_match_t pages[2];
+    new_board(1);
+    for (uint8_t key = 0; key < 2; key++) {
+        test.keys[key] = (quoring_command_input_t){.id = INPUT_ID, .size = 1};
+        pages[key] = (quoring_match_t){.id_mask = id_mask, .mask = 1, .value = key};
+        quoring_add_matching_command_input(&test.keys[key], &pages[key]);
+    }
+    if (is_set_up_before) EXPECT(quoring_add_command_fifo(add_exact_filter), id_mask ? QUORING_E_ARGUMENT : QUORING_OK);
+    EXPECT(open_board(), QUORING_OK);
+    CHECK(test.filters == 1 && test.filter_mask == (id_mask ? id_mask : is_set_up_before ? 0 : 0x7FF));
+}
+
+static void a_frame_of_the_product_must_not_have_a_reserved_identifier(void)
+{
+    new_board(1);
+    start_with_service();
+    for (uint32_t id = CLUSTER_ID - 1; id <= CLUSTER_ID + 32; id++) {
+        const quoring_can_frame_t frame = {.id = id};
+        EXPECT(quoring_controller_send(0, &frame, 0, UINT64_MAX), id - CLUSTER_ID < 32 ? QUORING_E_ARGUMENT : QUORING_OK);
+        EXPECT(quoring_controller_send(0, &frame, QUORING_CAN_EXTENDED, UINT64_MAX), QUORING_OK);
+    }
 }
 
 /* ---- Mistakes with which a product can work -------------------------------------------------- */
@@ -745,20 +760,8 @@ static void wrong_outputs_are_named(void)
     start_with_service();
     CHECK(!quoring_controller_warning().kind);
     test.output.data[0] = 1;
-    cycle();
+    cycles(2 * QUORING_CYCLE_US);
     WARNS(NO_SIZE, OUTPUT_ID, "0x202");
-
-    test.output.size = 1;
-    for (uint32_t id = CLUSTER_ID - 1; id <= CLUSTER_ID + 32; id++) {
-        test.output.id = id;
-        test.output.flags = QUORING_CAN_EXTENDED;
-        cycle();
-        CHECK(!quoring_controller_warning().kind);
-        test.output.flags = 0;
-        cycle();
-        if (id - CLUSTER_ID < 32) WARNS(SERVICE_ID, id, "overlaps the 32 of the service");
-        else CHECK(!quoring_controller_warning().kind);
-    }
     CHECK(quoring_controller_drives());
 }
 
@@ -1050,7 +1053,6 @@ int main(void)
 {
     an_input_has_the_last_frame_with_its_count_and_age();
     an_input_takes_only_its_own_frames();
-    a_frame_in_the_middle_of_a_copy_tears_nothing();
     an_output_is_repeated_until_the_lease_ends();
     the_pin_ends_before_the_lease();
     the_lease_ends_soon_after_the_inputs_but_the_pin_not_before_them(want_pin, 0);
@@ -1060,6 +1062,7 @@ int main(void)
     a_declared_margin_adds_to_that_of_the_port();
     a_board_is_fit_while_it_has_no_reason();
     a_command_ends_once();
+    a_command_that_is_too_large_switches_the_outputs_off_until_a_reset();
     a_command_expires_until_the_leader_has_had_its_input();
     a_lasting_high_command_rate_is_a_warning();
     a_place_takes_the_next_command_in_the_cycle_of_the_last_result();
@@ -1067,6 +1070,9 @@ int main(void)
     more_places_than_requests_are_told_so();
     a_command_without_a_leader_expires();
     wrong_settings_are_named();
+    the_timeouts_are_derived_unless_they_are_set();
+    for (int way = 0; way < 4; way++) the_port_gets_one_filter_for_all_pages_of_a_command_input(way / 2 ? 0x7F0 : 0, way % 2);
+    a_frame_of_the_product_must_not_have_a_reserved_identifier();
     wrong_inputs_are_named();
     wrong_outputs_are_named();
     a_slow_control_is_not_blamed_on_the_cable();

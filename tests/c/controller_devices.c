@@ -53,6 +53,7 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
     (product.is_monitored ? quoring_add_monitored_input : quoring_add_input)(&ram.status);
     quoring_add_output(&ram.speed);
     if (product.health_id) quoring_add_service(product.health_id, 0);
+    else quoring_omit_commissioning_and_repair();
 }
 
 static void control(uint64_t now_us)
@@ -92,7 +93,7 @@ static uint64_t off_within(uint64_t us)
     return off_us;
 }
 
-static uint8_t start(product_t tested, uint64_t seed)
+static void create(product_t tested, uint64_t seed)
 {
     product = tested;
     quoring_rig_config_t config = {.size = sizeof config, .seed = seed, .nodes = NODES, .erase_us = product.erase_us, .boot = boot};
@@ -102,6 +103,11 @@ static uint8_t start(product_t tested, uint64_t seed)
     QUORING_RIG_VARIABLE(rig, ram);
     quoring_rig_add_device_on(rig, product.has_own_bus, &(quoring_rig_device_t){NULL, 100 * MS, NULL, step_drive, hear_in_drive});
     commanded_until_us = 0;
+}
+
+static uint8_t start(product_t tested, uint64_t seed)
+{
+    create(tested, seed);
     advance(20 * product.timeout_us + seed * 7 * MS);
     return quoring_rig_holder(rig);
 }
@@ -137,6 +143,8 @@ static void a_lost_input_costs_only_a_handover(bool is_monitored, uint64_t seed)
 }
 
 /* ---- Products that use the lease themselves -------------------------------------------------- */
+
+uint32_t quoring_port_margin_us(void) { return product.margin_us; }
 
 static uint64_t lease_end(void) { return quoring_drive_end(quoring_controller_node()); }
 
@@ -185,8 +193,7 @@ static void a_margin_never_switches_the_pin_off_without_a_fault(void (*drive)(ui
     CHECK(gap_after_lost_input() <= 1100 * MS);
 }
 
-/* With a full lease, this product looks like one without a margin. The controller tests that once. */
-static void a_product_that_checks_the_remaining_lease_soon_has_a_full_one_for_good(void)
+static void a_product_that_checks_the_remaining_lease_always_finds_its_margin(void)
 {
     start_with_margin(drive_while_margin_is_left, 400 * MS, 250 * MS);
     advance(4 * SECOND);
@@ -269,20 +276,21 @@ static void a_control_that_takes_time_misses_no_input(uint32_t control_us)
     CHECK(alarms == 0 && !strstr(text_on(0), "`control` is too slow") == (control_us <= QUORING_CYCLE_US));
 }
 
-static void identifiers_of_the_cluster_are_named(void)
+static void identifiers_of_the_cluster_are_refused(void)
 {
     product_t tested = FAN;
     tested.status_id = FIRST_ID + 31;
     tested.has_own_bus = true;
-    start(tested, 1);
-    SAYS(text_on(0), "the identifier 0x69F on the second bus overlaps the 32 of the cluster");
+    create(tested, 1);
+    SAYS(quoring_rig_run(rig, SECOND, 0), "the frame 0x69F on the second bus matches frames of the cluster");
     tested.status_id = FIRST_ID + 32;
     CHECK(start(tested, 1) != QUORING_NO_NODE && !text_on(0)[0]);
 
     for (tested.health_id = FIRST_ID - 16; tested.health_id <= FIRST_ID + 48; tested.health_id += 16) {
         tested.status_id = STATUS_ID;
-        start(tested, 1);
-        CHECK(!strstr(text_on(0), "overlaps") == (tested.health_id == FIRST_ID - 16 || tested.health_id == FIRST_ID + 48));
+        create(tested, 1);
+        bool is_apart = tested.health_id == FIRST_ID - 16 || tested.health_id == FIRST_ID + 48;
+        SAYS(quoring_rig_run(rig, SECOND, 0), is_apart ? NULL : "do not overlap those of the cluster");
     }
 }
 
@@ -299,12 +307,12 @@ int main(void)
         a_margin_never_switches_the_pin_off_without_a_fault(WITH_MARGIN[way], 400 * MS, 250 * MS);
         a_product_that_subtracts_nothing_keeps_the_short_gap(WITH_MARGIN[way]);
     }
-    a_product_that_checks_the_remaining_lease_soon_has_a_full_one_for_good();
+    a_product_that_checks_the_remaining_lease_always_finds_its_margin();
     a_product_that_subtracts_nothing_keeps_the_short_gap(drive_pin);
     a_timer_that_has_ended_the_pin_does_not_lengthen_later_gaps();
     a_control_that_takes_time_misses_no_input(5 * MS);
     a_control_that_takes_time_misses_no_input(30 * MS);
-    identifiers_of_the_cluster_are_named();
+    identifiers_of_the_cluster_are_refused();
     quoring_rig_free(rig);
     return 0;
 }

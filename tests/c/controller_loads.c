@@ -50,6 +50,7 @@ static void remove_ends(void *context, uint64_t time_us)
 static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *config)
 {
     (void)context, (void)id, (void)firmware;
+    quoring_omit_commissioning_and_repair();
     config->cluster = 1;
     config->frame = 128;
     config->election_timeout_us = 500 * MS;

@@ -27,7 +27,7 @@ static struct {
 static struct {
     uint8_t presses[2]; /* the state */
     quoring_input_t engine, cells, alarm, last_drive;
-    quoring_match_t any_engine, cells_page, alarm_page, key_matches[2], spare_match;
+    quoring_match_t any_engine, cells_page, alarm_page, key_matches[2];
     quoring_command_input_t keys[2];
     quoring_output_t drive, lamp;
     quoring_change_t lamp_change;
@@ -43,6 +43,7 @@ static size_t apply(void *context, const void *command, size_t size, uint8_t *re
 static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *config)
 {
     (void)context, (void)id, (void)firmware;
+    quoring_omit_commissioning_and_repair();
     config->cluster = 1;
     config->frame = 128;
     config->election_timeout_us = 500 * MS;
@@ -200,24 +201,6 @@ static void an_idle_keypad_does_not_push_out_waiting_commands(void)
     variation = NULL;
 }
 
-static unsigned filters;
-
-static int count_filter(uint8_t bus, uint32_t id, uint8_t flags, void (*on_overrun)(void))
-{
-    (void)bus, (void)id, (void)flags, (void)on_overrun;
-    filters++;
-    return QUORING_OK;
-}
-
-static void the_command_fifo_takes_pages_but_refuses_a_mask(void)
-{
-    quoring_rig_node(rig, start(1));
-    ram.key_matches[1].id_mask = 0;
-    CHECK(quoring_add_command_fifo(count_filter) == QUORING_E_ARGUMENT && filters == 0);
-    ram.key_matches[0].id_mask = 0;
-    CHECK(quoring_add_command_fifo(count_filter) == QUORING_OK && filters == 1);
-}
-
 /* ---- Outputs --------------------------------------------------------------------------------- */
 
 static void a_counter_advances_once_for_each_frame_and_continues_across_failovers(uint64_t seed)
@@ -280,9 +263,7 @@ static void place_page_behind_data(void) { ram.alarm_page.position = 2; }
 static void exceed_page_mask(void) { ram.alarm_page.value = 0x19; }
 static void match_cluster(void) { ram.cells_page.id_mask = 0x080; }
 static void overlap_commands(void) { ram.key_matches[1] = (quoring_match_t){.id_mask = ANY_SENDER}; }
-static void share_match(void) { quoring_add_matching_input(&ram.engine, &ram.cells_page); }
-static void match_twice(void) { quoring_add_matching_input(&ram.engine, &ram.spare_match); }
-static void share_change(void) { quoring_add_output_on_change(&ram.drive, &ram.lamp_change); }
+static void share_match(void) { quoring_add_matching_input(&ram.last_drive, &ram.cells_page); }
 static void exceed_data(void) { ram.lamp.size = UINT8_MAX; }
 
 static void a_mistake_is_named(void (*mistake)(void), const char *words)
@@ -299,7 +280,6 @@ int main(void)
     pages_of_different_lengths_arrive_back_to_back();
     each_matching_frame_becomes_one_command();
     an_idle_keypad_does_not_push_out_waiting_commands();
-    the_command_fifo_takes_pages_but_refuses_a_mask();
     for (uint64_t seed = 1; seed <= 4; seed++) a_counter_advances_once_for_each_frame_and_continues_across_failovers(seed);
     a_change_is_sent_at_once_but_not_within_the_minimum_interval();
     a_one_time_frame_is_sent_once_and_ends_with_the_lease();
@@ -308,8 +288,6 @@ int main(void)
     a_mistake_is_named(match_cluster, "frames of the cluster");
     a_mistake_is_named(overlap_commands, "two command inputs");
     a_mistake_is_named(share_match, "quoring_match_t of its own");
-    a_mistake_is_named(match_twice, "needs one quoring_match_t");
-    a_mistake_is_named(share_change, "quoring_change_t of its own");
     a_mistake_is_named(exceed_data, "above QUORING_DATA_BYTES");
     quoring_rig_free(rig);
     return 0;

@@ -41,6 +41,7 @@ static size_t apply(void *context, const void *command, size_t size, uint8_t *re
 static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *config)
 {
     (void)context, (void)id, (void)firmware;
+    quoring_omit_commissioning_and_repair();
     config->cluster = 1;
     config->frame = 128;
     config->election_timeout_us = 500 * MS;

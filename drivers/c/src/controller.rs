@@ -1,30 +1,54 @@
-//! `quoring_binding.h`: connects the engine's controller with the structures and callbacks of a C
-//! program. The other half of this binding is the C source in `ports/controller`.
+//! `quoring_binding.h`: the controller's binding for C. It reads the declarations in the product's
+//! structures, lends their slots to the cycle, and copies the results back.
 
+pub mod command_inputs;
+pub mod commands;
 mod cycle;
-pub mod service;
+mod declarations;
+pub mod maintenance;
+pub mod setup;
+pub mod text;
+pub mod timers;
 
+use core::cell::Cell;
+use core::sync::atomic::Ordering::Acquire;
+
+use quoring::Instant;
 use quoring::parts::Late;
 use quoring::parts::controller::{
-    self as engine, Binding, ControllerState, CycleSettings, CycleWarning, ErrorCode, FrameAddress, MissingInputUse,
-    ReservedIds, ServiceReason,
+    self as shared, Binding, BoardReason, ControllerState, CycleWarning, ErrorCode, PinState, ReceivedFrame,
 };
-use quoring::plain::Request;
-use quoring::{ClusterId, Config, Duration, Instant, NodeId, NodeSet};
 
-use self::service::AddedService;
-use crate::code::Code;
-use crate::config::{AddedLink, RawConfig};
-use crate::ffi::binding::{Callback, RawBoard, RawCalls, RawFrame, RawQueue};
+use self::command_inputs::QueueCode;
+use self::declarations::{address, receiver};
+use self::maintenance::MaintenanceCode;
+use self::setup::Refusal;
+use self::timers::{TimerCode, TimerState};
+use crate::code::{Code, require};
+use crate::ffi::binding::{Callback, ControlFunction, RawBinding, RawBoard, RawTables, Shared, StartFunction};
 use crate::ffi::config::Extensible;
-use crate::ffi::{CallerState, EXTENDED, In, Kept, RawCanFrame, RawClock, Shared};
-use crate::functions;
+use crate::ffi::slots::RawPin;
+use crate::ffi::{In, Kept, RawCanFrame, RawClock};
 use crate::handle::NodeHandle;
 use crate::node::STOPPED;
-use crate::settings::set_timeouts;
+use crate::timeouts::RawFlashTiming;
 
-/// The size of `memory` in `quoring_binding_t`.
-const MEMORY: usize = 432;
+/// The size of `memory` in `quoring_program_t`.
+const MEMORY: usize = 448;
+
+/// `quoring_tables_t`
+pub type Tables = RawTables<Parts, TimerState>;
+
+/// A pointer to `quoring_binding_t`.
+pub type BindingPointer = Kept<RawBinding<Tables, RawProgram>>;
+
+/// The code of the optional parts. Only the function that adds a part names its code.
+#[repr(C)]
+pub struct Parts {
+    queue: Cell<Option<&'static QueueCode>>,
+    timers: Cell<Option<&'static TimerCode>>,
+    maintenance: Cell<Option<&'static MaintenanceCode>>,
+}
 
 /// `quoring_reason_t`
 #[repr(C)]
@@ -37,184 +61,134 @@ pub struct RawReason {
     pub cause: u8,
 }
 
-/// `quoring_binding_t`
+/// `quoring_program_t`
 #[repr(C)]
-pub struct RawBinding {
-    pub calls: Option<&'static RawCalls>,
+pub struct RawProgram {
+    pub start: StartFunction<NodeHandle, Extensible>,
+    pub control: ControlFunction,
     pub board: Option<&'static RawBoard>,
     pub config: Extensible,
-    pub declared_margin_us: Callback<u32>,
+    pub margin_us: Callback<u32>,
+    pub port_margin_us: Callback<u32>,
+    pub flash_timing: Callback<Option<&'static RawFlashTiming>>,
     pub tend_bus: Callback,
     pub node: NodeHandle,
-    pub ignored_reads: u32,
-    pub port_margin_us: u32,
-    pub port_end_us: u64,
     pub reason: RawReason,
     pub warning: CycleWarning,
     pub pressed: u8,
-    pub hides_lease: u8,
     pub memory: Private,
     unused: [u8; MEMORY - size_of::<Private>()],
 }
 
-/// The part of a binding that only the library uses. It is valid as zeros.
+/// The part of a program that only the library uses. It is valid as zeros.
 #[repr(C, align(8))]
 pub struct Private {
+    /// Whether the product has made a request since the start of `control`.
+    has_request: bool,
+    refusal: Late<Refusal>,
     clock: RawClock,
-    service: AddedService,
-    /// Only [`add_queue`] names this code.
-    forward_commands: Option<fn(&mut CBinding)>,
-    queue: Option<&'static RawQueue>,
+    /// That of the board's own pin.
+    pin: PinState,
     state: Late<ControllerState>,
 }
 
-impl CallerState for RawBinding {}
-
 /// The controller of a C program, during one call.
-pub struct CBinding(Shared<RawBinding>);
+pub struct CBinding {
+    tables: &'static Tables,
+    program: Shared<RawProgram>,
+}
 
 impl CBinding {
-    fn new(raw: Kept<RawBinding>) -> Result<Self, Code> {
-        raw.share().map(Self)
+    fn new(raw: BindingPointer) -> Result<Self, Code> {
+        Ok(Self { tables: raw.tables()?, program: raw.program()? })
     }
 
-    const fn raw(&mut self) -> &mut RawBinding {
-        self.0.get()
+    const fn raw(&mut self) -> &mut RawProgram {
+        self.program.get()
     }
 
-    fn board(&mut self) -> Option<&'static RawBoard> {
+    const fn board(&mut self) -> Option<&'static RawBoard> {
         self.raw().board
     }
 
-    /// Reads the settings. A program may change them until its node has started.
-    fn configure(&mut self) -> Result<(), Code> {
-        let config = self.raw().config.read()?;
-        let mut node = Config::new(NodeId::default(), ClusterId(0), NodeSet::EMPTY);
-        set_timeouts(&mut node, config.election_timeout_us, config.heartbeat_us);
-        let declared_margin_us = self.raw().declared_margin_us;
-        let settings = CycleSettings {
-            election_timeout: node.election_timeout,
-            heartbeat_interval: node.heartbeat_interval,
-            release: Duration(self.pins().fold(0, |longest, pin| pin.release_us.max(longest)).into()),
-            drift_ppm: config.lease_drift_ppm,
-            declared_margin: declared_margin_us.run().map(|micros| Duration(micros.into())),
-            reserved: self.reserved_ids(&config),
-            has_wear: config.flash.overwrites == 0,
-        };
-        self.state().checks.settings = settings;
-        self.raw().memory.clock = config.clock;
-        Ok(())
-    }
-
-    fn reserved_ids(&mut self, config: &RawConfig) -> ReservedIds {
-        let mut reserved = ReservedIds::default();
-        let mut add = |bus: u8, link: &AddedLink| {
-            if let AddedLink::Can(can) = link {
-                reserved.add_cluster(address(can.first_id, can.flags, bus));
-            }
-        };
-        match &config.additions.link {
-            AddedLink::Two(links) => (0..).zip(&links.get()).for_each(|(bus, one)| add(bus, &one.link)),
-            link => add(0, link),
-        }
-        if let Some(health) = self.raw().memory.service.health() {
-            reserved.add_service(health);
-        }
-        reserved
-    }
-
-    /// Updates what the program reads of the state.
+    /// Updates the reason and the warning that the program reads.
     fn publish(&mut self) {
         let state = self.state();
-        let (reason, warning, hides_lease) = (state.reason(), state.checks.warning(), state.hides_lease());
-        let (kind, bus, cause, id) = reason.map(ServiceReason::fields).unwrap_or_default();
+        let (kind, bus, cause, id) = state.reason().map(BoardReason::fields).unwrap_or_default();
         let reason = match state.error() {
             Some(ErrorCode(error)) => RawReason { error, kind, ..RawReason::default() },
             None => RawReason { id, error: 0, kind, bus, cause },
         };
+        self.raw().warning = self.state().checks.warning();
         self.raw().reason = reason;
-        self.raw().warning = warning;
-        self.raw().hides_lease = hides_lease.into();
     }
 }
 
-const fn address(id: u32, flags: u8, bus: u8) -> FrameAddress {
-    FrameAddress { id, is_extended: flags & EXTENDED != 0, bus }
-}
-
-fn unless_0(micros: u32) -> Option<Duration> {
-    (micros != 0).then_some(Duration(micros.into()))
-}
-
-pub fn add_queue(raw: Kept<RawBinding>, queue: Option<&'static RawQueue>) -> Result<(), Code> {
-    let mut binding = CBinding::new(raw)?;
-    let memory = &mut binding.raw().memory;
-    memory.queue = queue;
-    memory.forward_commands = Some(engine::forward_commands);
+/// Runs in the receive interrupt, so it uses only the tables.
+pub fn hear(raw: BindingPointer, bus: u8, frame: In<RawCanFrame>, flags: u8) -> Result<(), Code> {
+    let (tables, frame) = (raw.tables()?, frame.aligned()?);
+    require(tables.is_open.load(Acquire), Code::BUSY)?;
+    let data = frame.data.get(..frame.size.into()).unwrap_or(&frame.data);
+    let frame = ReceivedFrame { address: address(frame.id, flags, bus), data };
+    for input in tables.inputs() {
+        receiver(&input).hear(&frame);
+    }
+    if let Some(queue) = tables.parts.queue.get() {
+        (queue.hear)(tables, &frame);
+    }
+    if let Some(maintenance) = tables.parts.maintenance.get() {
+        (maintenance.hear)(tables, &frame);
+    }
     Ok(())
 }
 
-pub fn open(raw: Kept<RawBinding>, error: Code) -> Result<(), Code> {
-    let mut binding = CBinding::new(raw)?;
-    let service = binding.raw().memory.service.code;
-    let checked = error.check().and_then(|()| service.map_or(Ok(()), |service| (service.open)(&mut binding)));
-    if let Err(Code(error)) = checked {
-        binding.state().refuse(ErrorCode(error));
-        // With wrong settings, a repair could erase the wrong pages.
-        binding.raw().memory.service.code = None;
-    }
-    checked
-}
-
-pub fn step(raw: Kept<RawBinding>) -> u64 {
+pub fn step(raw: BindingPointer) -> u64 {
     let Ok(mut binding) = CBinding::new(raw) else { return STOPPED };
-    if binding.raw().node.get().is_err()
-        && let Err(Code(error)) = binding.configure()
-    {
-        binding.state().refuse(ErrorCode(error));
+    if binding.board().is_none() {
+        return STOPPED;
     }
-    let next = engine::step(&mut binding);
+    // A program may change the configuration until its node has started.
+    if binding.raw().node.get().is_err()
+        && let Ok(settings) = setup::cycle_settings(&mut binding)
+    {
+        binding.state().checks.settings = settings;
+    }
+    let next = shared::step(&mut binding);
     binding.publish();
     next.0
 }
 
-pub fn unfit(raw: Kept<RawBinding>) -> Result<(), Code> {
+pub fn drives(raw: BindingPointer) -> bool {
+    let Ok(mut binding) = CBinding::new(raw) else { return false };
+    let Some(lease) = binding.lease() else { return false };
+    let now = binding.now();
+    binding.state().is_active(lease, now)
+}
+
+pub fn unfit(raw: BindingPointer) -> Result<(), Code> {
     let mut binding = CBinding::new(raw)?;
-    engine::report_failure(&mut binding);
+    shared::report_failure(&mut binding);
     binding.publish();
     Ok(())
 }
 
-pub fn drive_pin(raw: Kept<RawBinding>, pin: u8, until: u64) -> Result<(), Code> {
-    CBinding::new(raw).map(|mut binding| engine::request_pin(&mut binding, pin, Instant(until)))
+pub fn drive_pin(raw: BindingPointer, pin: Option<&RawPin>, until: u64) -> Result<(), Code> {
+    let Some(pin) = pin else {
+        return CBinding::new(raw).map(|mut binding| binding.raw().memory.pin.request(Instant(until)));
+    };
+    let mut state = pin.own.state.get();
+    state.request(Instant(until));
+    pin.own.state.set(state);
+    Ok(())
 }
 
-pub fn is_pin_on(raw: Kept<RawBinding>, pin: u8) -> bool {
-    let Ok(mut binding) = CBinding::new(raw) else { return false };
-    let now = binding.now();
-    binding.pins().nth(pin.into()).is_some_and(|mut pin| pin.state.get().is_ok_and(|state| state.is_on(now)))
+pub fn is_on(raw: BindingPointer, pin: Option<&RawPin>) -> bool {
+    let (Ok(mut binding), Some(pin)) = (CBinding::new(raw), pin) else { return false };
+    pin.own.state.get().is_on(binding.now())
 }
 
-pub fn overlaps(raw: Kept<RawBinding>, frame: In<RawFrame>, mask: u32) -> bool {
-    let (Ok(mut binding), Ok(frame)) = (CBinding::new(raw), frame.aligned()) else { return false };
-    let Ok(config) = binding.raw().config.read() else { return false };
-    binding.reserved_ids(&config).overlaps(address(frame.id, frame.flags, frame.bus), mask)
-}
-
-pub fn send(raw: Kept<RawBinding>, bus: u8, frame: In<RawCanFrame>, flags: u8, end: u64) -> Result<(), Code> {
+pub fn send(raw: BindingPointer, bus: u8, frame: In<RawCanFrame>, flags: u8, end: u64) -> Result<(), Code> {
     let (mut binding, frame) = (CBinding::new(raw)?, frame.aligned()?);
-    let end = Instant(end);
-    let ErrorCode(result) = engine::send_for_product(&mut binding, end, |it| it.send_raw(bus, frame, flags, end));
-    if result == Code::OK.0 { Ok(()) } else { Err(Code(result)) }
-}
-
-pub fn submit(raw: Kept<RawBinding>, command: In<u8>, size: usize, within: u32) -> Result<Request, Code> {
-    let mut binding = CBinding::new(raw)?;
-    // A C product reads its inputs from structures, so any command may rely on stale data.
-    let used = MissingInputUse { has_read: true, has_asked: false };
-    if binding.with_node(|node, state| state.submit_right(node.status().role).allows(used)) == Some(false) {
-        return Err(Code::E_EXPIRED);
-    }
-    let within = binding.state().checks.command_expiry(unless_0(within));
-    functions::submit_within(binding.raw().node, command, size, within.0 as u32)
+    require(!binding.state().checks.settings.reserved.contains(address(frame.id, flags, bus)), Code::E_ARGUMENT)?;
+    binding.board().ok_or(Code::E_CALLBACK)?.send_until(bus, frame, flags, end).check()
 }

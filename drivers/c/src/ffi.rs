@@ -8,6 +8,7 @@ pub mod binding;
 mod callbacks;
 pub mod config;
 mod crc;
+pub mod slots;
 mod structures;
 #[cfg(test)]
 mod tests;
@@ -15,7 +16,6 @@ mod tests;
 use core::mem::MaybeUninit;
 use core::{ptr, slice};
 
-use quoring::parts::controller::{InputHistory, PinState};
 use quoring::status::Diagnosis;
 
 pub use self::callbacks::Action;
@@ -34,10 +34,6 @@ pub struct Out<T>(*mut T);
 /// A pointer to a value that the caller keeps from one call to the next, valid during the call.
 #[repr(transparent)]
 pub struct Kept<T>(*mut T);
-
-/// A valid [`Kept`] pointer, whose value the caller's functions also change. Borrow it only between
-/// their calls.
-pub struct Shared<T>(*mut T);
 
 /// A pointer to space for a part of a configuration, valid for as long as that is used.
 #[repr(transparent)]
@@ -119,32 +115,6 @@ impl Kept<Diagnosis> {
         let mut diagnosis = unsafe { self.0.read_unaligned() };
         let result = change(&mut diagnosis);
         Out(self.0).write(diagnosis).map(|()| result)
-    }
-}
-
-/// A state in the caller's memory. It is valid as zeros, and with what the header lets the caller
-/// write.
-pub trait CallerState {}
-
-impl CallerState for InputHistory {}
-impl CallerState for PinState {}
-impl CallerState for u64 {}
-
-impl<T: CallerState> Kept<T> {
-    pub fn get(&mut self) -> Result<&mut T, Code> {
-        // SAFETY: the caller has such a state there.
-        check(self.0).map(|()| unsafe { &mut *self.0 })
-    }
-
-    pub fn share(self) -> Result<Shared<T>, Code> {
-        check(self.0).map(|()| Shared(self.0))
-    }
-}
-
-impl<T> Shared<T> {
-    pub const fn get(&mut self) -> &mut T {
-        // SAFETY: the pointer is from `share`, and no borrow spans a callback that uses the value.
-        unsafe { &mut *self.0 }
     }
 }
 

@@ -7,16 +7,14 @@ use quoring::{OutputLease, plain};
 use crate::application::Application;
 use crate::code::Code;
 use crate::ffi::Handle;
-use crate::lease_reads::LeaseReads;
 use crate::node::{Guarded, Node};
 
 pub type NodeHandle = Handle<CNode>;
 
 /// `quoring_t`
 pub struct CNode {
-    /// Interrupts use only this field and the next.
+    /// Interrupts use only this field.
     pub lease: OutputLease<'static>,
-    pub lease_reads: LeaseReads,
     pub app: Application,
     pub wait_reports: Cell<plain::WaitReports>,
     node: Guarded<Node>,
@@ -26,7 +24,6 @@ impl CNode {
     pub const fn new(node: &'static mut Node, app: Application) -> Self {
         Self {
             lease: node.output_lease(),
-            lease_reads: LeaseReads::new(),
             app,
             wait_reports: Cell::new(plain::WaitReports::new()),
             node: Guarded::new(node),

@@ -26,7 +26,13 @@ pub fn derive(
     release: u32,
     gap: Out<u32>,
 ) -> Result<(), Code> {
-    let (raw, flash) = (config.read()?, flash.aligned()?);
+    let longest_gap = set_derived(config, flash.aligned()?, bus_load, release)?;
+    if gap.is_null() { Ok(()) } else { gap.write(longest_gap) }
+}
+
+/// Sets the shortest timeouts, and returns the longest output gap.
+pub fn set_derived(config: Extensible, flash: &RawFlashTiming, bus_load: u8, release: u32) -> Result<u32, Code> {
+    let raw = config.read()?;
     require(bus_load <= HIGHEST_BUS_LOAD, Code::E_ARGUMENT)?;
     require(raw.additions.failed == 0, Code::E_ADDITION)?;
     let mut node = cluster_of(&raw)?;
@@ -58,7 +64,7 @@ pub fn derive(
     let micros = |time: Duration| u32::try_from(time.0).map_err(|_| Code::E_TIMEOUTS);
     let longest_gap = micros(timing.node_timing(&node).longest_gap(&node))?;
     config.set_timeouts(micros(node.election_timeout)?, micros(node.heartbeat_interval)?)?;
-    if gap.is_null() { Ok(()) } else { gap.write(longest_gap) }
+    Ok(longest_gap)
 }
 
 /// Returns the part of a node's configuration on which the timeouts depend. Sharing the code of the

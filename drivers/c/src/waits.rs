@@ -55,11 +55,15 @@ impl Sentence {
         self.tell(halt.text())
     }
 
-    fn tell(&mut self, text: &CStr) -> Result<(), Code> {
+    pub const fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
+    pub fn tell(&mut self, text: &CStr) -> Result<(), Code> {
         self.append(text.to_bytes())
     }
 
-    fn append(&mut self, more: &[u8]) -> Result<(), Code> {
+    pub fn append(&mut self, more: &[u8]) -> Result<(), Code> {
         let more = more.get(..self.limit - self.len).unwrap_or(more);
         self.bytes.write_at(self.len, more)?;
         self.len += more.len();

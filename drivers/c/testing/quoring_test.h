@@ -77,8 +77,8 @@ typedef struct {
     /* Own loop: like `hear`, for `second_can`. */
     void (*hear_second)(void *context, uint8_t id, const quoring_can_frame_t *frame, uint8_t flags);
 
-    /* Runs after `boot`, when the simulator has installed its flash and links. Call
-     * quoring_derive_timeouts() here. */
+    /* Runs after `boot`, when the simulator has installed its flash and links. If your
+     * `main` calls quoring_derive_timeouts(), call it here. */
     void (*configured)(void *context, uint8_t id, quoring_config_t *config);
     /* During these two times, the program is blocked, but its interrupts receive frames. */
     uint32_t word_write_us; /* to write one flash word: 82 on an STM32G4 */
@@ -163,8 +163,7 @@ void quoring_rig_spend(uint64_t us);
  * Each board and each device has three mailboxes, of which the cluster uses two at most. A frame
  * stays there until another controller acknowledges it, or until its sender restarts. A board that
  * hangs, or is blocked by an erase, misses the frames that are not the cluster's. But in each
- * erase, a controller keeps the last two frames of its command inputs, as after
- * quoring_add_command_fifo(). The simulator makes that call; your `main` must make it too.
+ * erase, a controller keeps the last two frames of its command inputs, as with the STM32 port.
  *
  * The CAN controllers keep transmit and receive error counters as in ISO 11898-1. So one faulty
  * controller can make the others error passive or bus-off. They recover automatically. */

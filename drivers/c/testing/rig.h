@@ -140,7 +140,6 @@ struct board {
     uint64_t base_time, base_clock; /* a moment since which its clock has had this drift */
     uint32_t drift_ppm;
     uint32_t clock_reads; /* since the simulator has entered it */
-    uint32_t lease_reads; /* by the simulator itself, since the last call of `control` */
 
     bool is_unplugged;
     bool is_hung;
@@ -271,8 +270,6 @@ bool qrig_advance(quoring_rig_t *rig, uint64_t us);
 bool qrig_is_witness(const board_t *board);
 bool qrig_has_controller(const board_t *board);
 quoring_status_t qrig_status(board_t *board);
-/* Returns quoring_drive_end() of a board, and counts the read. */
-uint64_t qrig_lease_end(board_t *board);
 /* Returns the fencing token of a board; 0 unless it has the lease. */
 uint32_t qrig_token(const board_t *board);
 /* Starts the node in the memory of the board, and returns the result. */

@@ -225,7 +225,7 @@ static void set_timers(board_t *board)
 /* A board that is ahead of simulator time extends its output once that time catches up. */
 static void drive_until(board_t *board, uint64_t end_clock)
 {
-    board->next_lease_end = qrig_time_at(board, qrig_lease_end(board));
+    board->next_lease_end = qrig_time_at(board, quoring_drive_end(board->node));
     board->next_drive_end_clock = end_clock;
     if (board->busy_end <= board->rig->now) {
         set_timers(board);
@@ -250,13 +250,6 @@ uint64_t qrig_next_turn(const board_t *board)
 }
 
 static uint64_t clock_now(const board_t *board) { return qrig_clock_at(board, qrig_board_time(board)); }
-
-uint64_t qrig_lease_end(board_t *board)
-{
-    uint64_t end_clock = quoring_drive_end(board->node);
-    board->lease_reads += end_clock != 0;
-    return end_clock;
-}
 
 uint32_t qrig_token(const board_t *board) { return quoring_drive_token(board->node, clock_now(board)); }
 

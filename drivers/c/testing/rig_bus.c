@@ -82,7 +82,7 @@ static void note_lease(board_t *board, qrig_queue_t *mailboxes)
     for (unsigned at = 0; at < mailboxes->count; at++) {
         qrig_frame_t *frame = &mailboxes->frames[at];
         if (frame->token == 0 || frame->token != qrig_token(board)) continue;
-        frame->lease_end = later(frame->lease_end, qrig_time_at(board, qrig_lease_end(board)));
+        frame->lease_end = later(frame->lease_end, qrig_time_at(board, quoring_drive_end(board->node)));
     }
 }
 
@@ -131,7 +131,7 @@ int quoring_rig_send_on(uint8_t bus, const quoring_can_frame_t *frame, uint8_t f
     uint64_t now_us = qrig_read_clock(port->station);
     uint64_t frame_us = qrig_frame_us(port->wire->can, flags, frame->size);
     if (end_us <= now_us + frame_us) return QUORING_E_EXPIRED;
-    bool is_output = port->station->node && end_us == qrig_lease_end(port->station);
+    bool is_output = port->station->node && end_us == quoring_drive_end(port->station->node);
     if (is_output) qrig_note_output(port->station, (uint64_t)bus << 32 | frame->id, frame->data, earlier(frame->size, sizeof frame->data));
     /* A time that is far away would overflow in the conversion. */
     uint64_t end = qrig_time_at(port->station, earlier(end_us, now_us + UINT32_MAX));

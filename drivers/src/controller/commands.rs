@@ -1,142 +1,65 @@
-//! Commands submitted by the product, or decoded from a tool's CAN frames.
+//! Which commands of the product a board submits, and how CAN frames of a tool become commands.
 
-use core::fmt;
-use core::mem::{Discriminant, discriminant};
-use core::task::Poll;
+mod forward;
+mod queue;
 
-use quoring_core::{Duration, Response};
+use quoring_core::Duration;
 
-use super::inputs::{Input, InputKind};
-use crate::plain::Request;
-use crate::typed::Error;
+pub(super) use self::forward::FrameGate;
+pub use self::forward::{EncodedCommand, NoCommand, forward_commands};
+pub use self::queue::{CommandQueue, QueueCounters, QueuedFrame};
+use super::binding::Binding;
+use super::cycle::report_health;
+use super::health::Checks;
+use super::inputs::MissingInputUse;
 
-/// How many commands of the product can be in flight.
-pub(super) const IN_FLIGHT: usize = 4;
+/// A queued frame outlasts a failover.
+const FRAME_TIMEOUTS: u32 = 3;
+/// A shorter election timeout does not shorten the expiry of commands. They wait for erases, even
+/// if the heartbeats do not.
+const SHORTEST_EXPIRY: Duration = Duration::from_millis(200);
 
-/// A CAN frame from a tool or panel that is decoded into a command of type `C`.
+impl Checks {
+    /// Returns the time within which a leader must accept a command of the product.
+    pub fn command_expiry(&self, wanted: Option<Duration>) -> Duration {
+        wanted.unwrap_or(self.settings.election_timeout.max(SHORTEST_EXPIRY))
+    }
+
+    /// Returns the same for a command of an operator, which outlasts a failover.
+    pub fn frame_expiry(&self, wanted: Option<Duration>) -> Duration {
+        wanted.unwrap_or(self.command_expiry(None).times(FRAME_TIMEOUTS))
+    }
+}
+
+/// Which commands of its product a board submits. One that misses a required input has stale data,
+/// or zeros, and must not undo what a healthy board has done.
 ///
-/// Each frame takes effect at most once and in bus order, even while no board is healthy. It can be
-/// lost in a failover, so have the tool check the effect. Each command wears the flash. So for a
-/// keypad that repeats its frame, add [a filter](super::Settings::with_repeat_filter), and use an
-/// [`Input`] for a sensor.
-///
-/// Only the newest 12 frames of all command inputs wait for a leader. A new active board can drive
-/// for a few milliseconds before they take effect.
-pub struct CommandInput<C> {
-    input: Input,
-    pub(super) decode: fn(&[u8]) -> Option<C>,
+/// A failed check of the product itself does not count. The product knows of it, and may have to
+/// record the fault, or submit the reading that ends it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum SubmitRight {
+    /// It has its inputs. Or it has lost them as the leader, so nobody has acted on newer data.
+    Full,
+    /// It has been elected without an input. It may record that, but not use the input's data.
+    WithoutStaleData,
+    /// It is a standby without an input, which must not matter to its commands.
+    WithoutInput,
 }
 
-impl<C> CommandInput<C> {
-    /// `decode` gets the data of each frame that has at least `min_size` bytes, and returns `None`
-    /// to ignore it. It gets at most 8 bytes, unless `min_size` is
-    /// [larger](super::Memory::with_long_frames). An identifier above 0x7FF has 29 bits.
-    ///
-    /// ```
-    /// # use quoring::controller::CommandInput;
-    /// # enum Command { Stop, Speed(u16) }
-    /// const PANEL: CommandInput<Command> = CommandInput::new(0x210, 1, |data| match *data {
-    ///     [1, ..] => Some(Command::Stop),
-    ///     [2, low, high, ..] => Some(Command::Speed(u16::from_le_bytes([low, high]))),
-    ///     _ => None,
-    /// });
-    /// ```
-    #[must_use]
-    pub const fn new(id: u32, min_size: u8, decode: fn(&[u8]) -> Option<C>) -> Self {
-        Self { input: Input { kind: InputKind::Command, ..Input::optional(id, min_size) }, decode }
-    }
-
-    /// Drops a frame that finds no leader within this time; by default, three election timeouts,
-    /// but at least 600 ms.
-    #[must_use]
-    pub const fn within(mut self, time: Duration) -> Self {
-        self.input.timeout = time;
-        self
-    }
-
-    /// Compares only these bits of the identifier: see [`Input::with_mask`].
-    #[must_use]
-    pub const fn with_mask(mut self, mask: u32) -> Self {
-        self.input = self.input.with_mask(mask);
-        self
-    }
-
-    /// Uses the extended frame format even for an identifier up to 0x7FF.
-    #[must_use]
-    pub const fn extended(mut self) -> Self {
-        self.input = self.input.extended();
-        self
-    }
-
-    /// Receives the frame on [the second bus](super::Settings::with_second_bus). All command inputs
-    /// must be on the same bus. A board that loses this bus yields to one that has it. If all
-    /// boards lose it, the outputs stop only if a required input is there too.
-    #[must_use]
-    pub const fn on_second_bus(mut self) -> Self {
-        self.input = self.input.on_second_bus();
-        self
-    }
-
-    pub(super) const fn as_input(&self) -> Input {
-        self.input
-    }
-}
-
-impl<C> fmt::Debug for CommandInput<C> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("CommandInput").field(&self.input).finish()
-    }
-}
-
-/// The product's commands, from their submission until it has seen their results. There is at most
-/// one of each variant, so a command that is submitted in each cycle cannot crowd out a STOP.
-pub(super) struct Submissions<C>([Option<(Discriminant<C>, SubmissionState)>; IN_FLIGHT]);
-
-#[derive(Clone, Copy)]
-enum SubmissionState {
-    Pending(Request),
-    /// The submission failed immediately. The next cycle reports it.
-    Refused(Error),
-    /// The result is visible in this cycle.
-    Ended(Result<Response, Error>),
-}
-
-impl<C> Submissions<C> {
-    pub(super) const fn new() -> Self {
-        Self([None; IN_FLIGHT])
-    }
-
-    /// Calls `submit`, unless a command of this variant is in flight or no slot is free.
-    pub(super) fn submit(&mut self, command: &C, submit: impl FnOnce() -> Result<Request, Error>) -> bool {
-        let variant = discriminant(command);
-        let same = self.0.iter().position(|slot| slot.is_some_and(|(other, _)| other == variant));
-        let place = same.or_else(|| self.0.iter().position(Option::is_none));
-        let Some(slot @ (None | Some((_, SubmissionState::Ended(_))))) = place.and_then(|at| self.0.get_mut(at)) else {
-            return false;
-        };
-        *slot = Some((variant, submit().map_or_else(SubmissionState::Refused, SubmissionState::Pending)));
-        true
-    }
-
-    /// Returns the result of this variant, if it has arrived in this cycle.
-    pub(super) fn result(&self, command: &C) -> Option<Result<Response, Error>> {
-        self.0.iter().flatten().find_map(|(variant, submission)| match submission {
-            SubmissionState::Ended(result) if *variant == discriminant(command) => Some(*result),
-            _ => None,
-        })
-    }
-
-    /// Frees the slots whose results the last cycle has shown, and fetches the new results.
-    pub(super) fn collect(&mut self, mut fetch: impl FnMut(Request) -> Poll<Result<Response, Error>>) {
-        for slot in &mut self.0 {
-            let Some((_, submission)) = slot else { continue };
-            match *submission {
-                SubmissionState::Pending(request) => {
-                    _ = fetch(request).map(|result| *submission = SubmissionState::Ended(result))
-                }
-                SubmissionState::Refused(error) => *submission = SubmissionState::Ended(Err(error)),
-                SubmissionState::Ended(_) => *slot = None,
-            }
+impl SubmitRight {
+    /// Returns whether the product may submit a command now.
+    pub const fn allows(self, used: MissingInputUse) -> bool {
+        match self {
+            Self::Full => true,
+            Self::WithoutStaleData => used.has_asked || !used.has_read,
+            Self::WithoutInput => !used.has_asked && !used.has_read,
         }
     }
+}
+
+/// Makes the board unhealthy until its next reset, because the product has a command that can never
+/// be sent. It may be the one that switches an output off, and the product need not repeat it.
+pub fn report_oversized_command<'a>(binding: &mut impl Binding<'a>) {
+    binding.state().has_oversized_command = true;
+    report_health(binding);
 }

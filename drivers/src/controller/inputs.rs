@@ -1,11 +1,15 @@
 //! The frames that a product reads.
 
-use core::cell::Cell;
+mod history;
+mod mailbox;
+mod slot;
 
 use quoring_core::Duration;
 
-use super::filters::{IdMask, all_bits};
-use crate::engine::controller::{Checks, FrameAddress, InputFacts, InputHistory, MissingInputUse};
+pub use self::mailbox::{InputReceiver, Mailbox, ReceivedFrame};
+pub use self::slot::{InputSlot, InputState, MissingInputUse};
+pub(super) use self::slot::{begin_control, check, end_control};
+use super::identifiers::FrameAddress;
 
 /// A periodic CAN frame that the product reads, such as that of a sensor.
 ///
@@ -21,7 +25,7 @@ pub struct Input {
     pub(crate) address: FrameAddress,
     pub(crate) size: u8,
     pub(super) kind: InputKind,
-    /// For a live output, its period.
+    /// For a live output, its period. For a command input, its expiry, or 0 for the default.
     pub(super) timeout: Duration,
     pub(super) mask: u32,
     pub(crate) page: Page,
@@ -38,16 +42,26 @@ pub(crate) struct Page {
 impl Page {
     const ALL: Self = Self { position: 0, mask: 0, value: 0 };
 
+    /// Returns whether a frame can be on both pages.
+    const fn overlaps(self, other: Self) -> bool {
+        self.position != other.position || (self.value ^ other.value) & self.mask & other.mask == 0
+    }
+
     pub(crate) fn contains(self, data: &[u8]) -> bool {
         self == Self::ALL || data.get(usize::from(self.position)).is_some_and(|byte| byte & self.mask == self.value)
     }
 }
 
+/// What the frames of an input mean to the controller.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum InputKind {
+pub enum InputKind {
+    /// See [`Input::optional`].
     Optional,
+    /// See [`Input::required`].
     Required,
+    /// See [`Input::monitored`].
     Monitored,
+    /// Each frame becomes a command.
     Command,
     /// The frames of a live output, from any board.
     Live,
@@ -72,8 +86,15 @@ impl Input {
     /// This input has no effect on which board is active.
     #[must_use]
     pub const fn optional(id: u32, size: u8) -> Self {
-        let (kind, timeout) = (InputKind::Optional, Duration::ZERO);
-        Self { address: FrameAddress::of(id), size, kind, timeout, mask: u32::MAX, page: Page::ALL }
+        Self::of_kind(InputKind::Optional, FrameAddress::of(id), size, Duration::ZERO)
+    }
+
+    /// Creates any input, for a binding.
+    #[doc(hidden)]
+    #[must_use]
+    #[inline]
+    pub const fn of_kind(kind: InputKind, address: FrameAddress, size: u8, timeout: Duration) -> Self {
+        Self { address, size, kind, timeout, mask: u32::MAX, page: Page::ALL }
     }
 
     /// Compares only these bits of the identifier. [`Cycle::id`](super::Cycle::id) returns the
@@ -121,6 +142,7 @@ impl Input {
     }
 
     /// Returns whether the identifier of a frame matches.
+    #[inline]
     pub(crate) const fn accepts(&self, frame: FrameAddress) -> bool {
         let FrameAddress { id, is_extended, bus } = self.address;
         (id ^ frame.id) & self.mask == 0 && is_extended == frame.is_extended && bus == frame.bus
@@ -130,7 +152,8 @@ impl Input {
     /// would become two commands.
     pub(super) fn conflicts_with(&self, other: &Self) -> bool {
         let is_same = (self.mask, self.page) == (other.mask, other.page);
-        self.with_mask(self.mask & other.mask).accepts(other.address) && (is_same || self.kind == InputKind::Command)
+        let is_ambiguous = self.kind == InputKind::Command && self.page.overlaps(other.page);
+        self.with_mask(self.mask & other.mask).accepts(other.address) && (is_same || is_ambiguous)
     }
 
     /// Returns whether a frame of this size can be on the page.
@@ -138,56 +161,9 @@ impl Input {
         self.page == Page::ALL || self.page.position < self.size && self.page.value & !self.page.mask == 0
     }
 
-    pub(super) fn filter(&self) -> Option<IdMask> {
-        Some(IdMask { id: self.address.can_id()?, mask: self.mask & all_bits(self.address.is_extended) })
-    }
-}
-
-/// What a board has received of an input.
-pub(super) struct InputSlot {
-    pub(super) input: Input,
-    /// The age as of the last check.
-    pub(super) age: Option<Duration>,
-    /// The frames since the product's last cycle.
-    pub(super) count: u32,
-    /// The identifier of the last frame.
-    pub(super) id: u32,
-    pub(super) history: InputHistory,
-    /// Whether a frame has arrived since the last check.
-    pub(super) is_unchecked: bool,
-    /// Asking for one missing input does not excuse reading another one.
-    pub(super) missing_use: Cell<MissingInputUse>,
-    last_size: Option<u8>,
-}
-
-impl InputSlot {
-    pub(super) fn new(input: Input) -> Self {
-        let (history, missing_use) = (InputHistory::default(), Cell::default());
-        Self { input, age: None, count: 0, id: 0, history, is_unchecked: false, missing_use, last_size: None }
-    }
-
-    /// Stores the data of a frame in `row`. Returns `false` if the frame is too short.
-    pub(super) fn hear(&mut self, id: u32, data: &[u8], row: &mut [u8]) -> bool {
-        self.last_size = Some(data.len() as u8);
-        let Some(data) = data.get(..self.input.size.into()) else { return false };
-        crate::plain::copy(data, row);
-        (self.id, self.count, self.is_unchecked) = (id, self.count.saturating_add(1), true);
-        true
-    }
-
-    pub(super) fn check(&mut self, checks: &mut Checks) {
-        let Input { address, size, kind, timeout, .. } = self.input;
-        let facts = InputFacts {
-            frame: address,
-            size,
-            timeout: matches!(kind, InputKind::Required | InputKind::Monitored).then_some(timeout),
-            is_monitored: kind == InputKind::Monitored,
-            is_command: kind == InputKind::Command,
-            live_period: (kind == InputKind::Live).then_some(timeout),
-            has_frame: core::mem::take(&mut self.is_unchecked),
-            // The size of a command input is only a minimum, so longer frames are not an error.
-            last_size: self.last_size.filter(|last| kind != InputKind::Command || *last < size),
-        };
-        self.age = checks.check_input(&facts, &mut self.history);
+    /// Returns the acceptance filter: an identifier, and the bits of it that are compared.
+    #[doc(hidden)]
+    pub const fn filter(&self) -> (FrameAddress, u32) {
+        (self.address, self.mask & self.address.all_bits())
     }
 }

@@ -1,9 +1,23 @@
-//! The frames that a board repeats.
+//! The frames that the active board sends. The port withdraws them at the end of the lease, even if
+//! the program hangs.
+
+use core::mem::take;
+use core::ops::Range;
 
 use quoring_core::{Duration, Instant};
 
+use super::CLASSIC_DATA;
+use super::binding::{Binding, OutgoingFrame};
+use super::error_code::ErrorCode;
+use super::health::NEVER;
+use super::identifiers::FrameAddress;
 use super::inputs::{Input, InputKind};
-use crate::engine::controller::FrameAddress;
+use super::maintenance::BoardReason;
+use super::warning::WarningKind;
+use crate::plain::copy;
+
+/// The retry delay for an output frame when the CAN controller is full.
+const RETRY: Duration = Duration::from_millis(1);
 
 /// The period of an output that is not repeated.
 const ONCE: Duration = Duration(u64::MAX);
@@ -20,8 +34,9 @@ pub struct Output {
     pub(crate) size: u8,
     pub(crate) period: Duration,
     /// The minimum interval, if a change is sent at once.
-    pub(super) change_interval: Option<Duration>,
+    change_interval: Option<Duration>,
     is_live: bool,
+    pub(super) is_fd: bool,
 }
 
 impl Output {
@@ -29,7 +44,14 @@ impl Output {
     /// [one of CAN FD](super::Memory::with_long_frames). An identifier above 0x7FF has 29 bits.
     #[must_use]
     pub const fn new(id: u32, size: u8, period: Duration) -> Self {
-        Self { address: FrameAddress::of(id), size, period, change_interval: None, is_live: false }
+        Self::at(FrameAddress::of(id), size, period, size as usize > CLASSIC_DATA)
+    }
+
+    /// Creates any periodic output, for a binding.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn at(address: FrameAddress, size: u8, period: Duration, is_fd: bool) -> Self {
+        Self { address, size, period, change_interval: None, is_live: false, is_fd }
     }
 
     /// Creates a frame that is not repeated, such as an NMT start, an SDO write or a drive's
@@ -99,19 +121,150 @@ impl Output {
 
     /// Returns the input that receives the frames of a live output.
     pub(super) fn live_input(&self) -> Option<Input> {
-        let input = Input::optional(0, self.size);
-        let input = Input { address: self.address, kind: InputKind::Live, timeout: self.period, ..input };
+        let input = Input::of_kind(InputKind::Live, self.address, self.size, self.period);
         (self.is_live && self.is_repeated()).then_some(input)
     }
 }
 
-/// The state of an output.
-#[derive(Clone, Copy, Default)]
-pub(super) struct OutputSlot {
-    /// Whether the product has set the data in its last call.
-    pub(super) is_set: bool,
-    /// Whether the port has taken a frame with this data, and the product has kept setting it.
-    pub(super) is_sent: bool,
+/// The state of an output. It consists of integers and flags, and starts as zeros.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct OutputState {
     /// When the next frame is due.
-    pub(super) due: Instant,
+    due: Instant,
+    /// Whether the product has set the data in its last call.
+    is_set: bool,
+    /// Whether the port has taken a frame with this data, and the product has kept setting it.
+    is_sent: bool,
+    /// Whether the product sets data, although the size is 0.
+    loses_data: bool,
+}
+
+/// An output with its memory.
+#[derive(Debug)]
+pub struct OutputSlot<'s> {
+    /// The declaration.
+    pub output: Output,
+    /// Its state.
+    pub state: &'s mut OutputState,
+    /// The data that the product has set last.
+    pub data: &'s mut [u8],
+}
+
+impl OutputSlot<'_> {
+    /// Sets the data for the frames until the next call of `control`. It ignores any further bytes.
+    pub fn set(&mut self, data: &[u8]) {
+        let size = self.output.size.into();
+        self.state.is_set = true;
+        self.state.is_sent &= self.data.iter().zip(data).take(size).all(|(old, new)| old == new);
+        self.state.loses_data = size == 0 && data.iter().any(|&byte| byte != 0);
+        copy(data, self.data);
+    }
+
+    /// Sends a frame if one is due at the start of `valid`. Returns when the next one is.
+    fn send<'a>(&mut self, binding: &mut impl Binding<'a>, valid: Range<Instant>, lapse: Instant) -> Instant {
+        let (Output { address, size, period, change_interval, is_fd, .. }, state) = (self.output, &mut *self.state);
+        let min_interval = change_interval.unwrap_or_default();
+        // The last frame left one period before `due`. Its repetition keeps the minimum interval.
+        let may_be_withdrawn = min_interval > Duration::ZERO && state.due.saturating_sub(period) < lapse;
+        let is_urgent = change_interval.is_some() && !state.is_sent || may_be_withdrawn;
+        let mut earliest = if is_urgent { state.due.saturating_sub(period - min_interval) } else { state.due };
+        let data = self.data.get(..size.into()).unwrap_or_default();
+        let result = repeat(binding, &OutgoingFrame { address, is_fd, data }, valid, period, &mut earliest);
+        if result != ErrorCode::BUSY {
+            state.due = earliest;
+        }
+        if result == ErrorCode::OK {
+            state.is_sent = true;
+            if self.output.live_input().is_some() {
+                binding.for_each_input(&mut |_, input| input.hear_own(address, data));
+            }
+        }
+        earliest
+    }
+}
+
+/// The last two ends of the lease with which frames were passed to the port, the older one first.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct RecentEnds {
+    ends: [Instant; 2],
+    /// The frames before this time may have been withdrawn.
+    lapse: Instant,
+}
+
+impl RecentEnds {
+    /// Notes the lease's `end`. Returns whether it is new, and the port may have withdrawn frames
+    /// since the last one, as it does with those that end within `margin`.
+    ///
+    /// The first renewal after a frame can stem from an earlier round. Only the second one shows
+    /// that the bus has worked since, so the older end counts.
+    fn follows_lapse(&mut self, end: Instant, now: Instant, margin: Duration) -> bool {
+        let [older, newer] = self.ends;
+        if end == newer {
+            return false;
+        }
+        let has_lapsed = older.min(newer) <= now + margin;
+        *self = if has_lapsed { Self { ends: [end, end], lapse: now } } else { Self { ends: [newer, end], ..*self } };
+        has_lapsed
+    }
+}
+
+/// Checks that the board can send each output. Only a board with two buses has a bus fault.
+pub(super) fn check<'a>(binding: &mut impl Binding<'a>) {
+    binding.for_each_output(&mut |binding, slot| {
+        let address @ FrameAddress { id, bus, .. } = slot.output.address;
+        if slot.state.loses_data {
+            binding.state().checks.warn(address.warning(WarningKind::NO_SIZE, 0));
+        }
+        if binding.has_bus_fault(bus) {
+            binding.state().checks.miss(BoardReason::Output { id, bus });
+        }
+    });
+}
+
+/// Prepares a call of `control`, which must set each output again.
+pub(super) fn begin_control<'a>(binding: &mut impl Binding<'a>) {
+    binding.for_each_output(&mut |_, slot| slot.state.is_sent &= take(&mut slot.state.is_set));
+}
+
+/// Sends the outputs that are due, on the active board. Returns when the next one is.
+pub(super) fn send_frames<'a>(binding: &mut impl Binding<'a>) -> Instant {
+    let (Some(lease), checked) = (binding.lease(), binding.now()) else { return NEVER };
+    let state = binding.state();
+    // With a hidden lease, the product has set its outputs for a standby. A cycle follows at once.
+    if !state.is_active(lease, checked) {
+        return NEVER;
+    }
+    let now = state.now;
+    let follows_lapse = state.recent_ends.follows_lapse(lease.end(), now, state.checks.lease_margin());
+    let lapse = state.recent_ends.lapse;
+    let mut next = NEVER;
+    binding.for_each_output(&mut |binding, slot| {
+        // A frame that was refused or withdrawn must not cost a whole period.
+        if follows_lapse && slot.output.change_interval.unwrap_or_default() == Duration::ZERO {
+            slot.state.due = now;
+        }
+        if slot.state.is_set {
+            next = next.min(slot.send(binding, now..lease.end(), lapse));
+        }
+    });
+    if next > now { next } else { now + RETRY }
+}
+
+/// Sends a frame if it is `due` at the start of `valid`. It stays due while the port is full.
+/// The result is [`BUSY`](ErrorCode::BUSY) unless `due` has advanced.
+pub(super) fn repeat<'a>(
+    binding: &mut impl Binding<'a>,
+    frame: &OutgoingFrame<'_>,
+    valid: Range<Instant>,
+    period: Duration,
+    due: &mut Instant,
+) -> ErrorCode {
+    if valid.start < *due {
+        return ErrorCode::BUSY;
+    }
+    let result = binding.send_until(frame, valid.end);
+    if result != ErrorCode::BUSY {
+        *due = valid.start + period;
+    }
+    result
 }

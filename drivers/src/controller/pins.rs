@@ -1,11 +1,23 @@
-//! The output pins of a product.
+//! The output pins. A hardware timer ends each of them with the lease, even if the program hangs.
+//!
+//! # Cuts
+//! That timer can *cut* a pin between two cycles, and a late renewal of the lease would switch it
+//! on again unnoticed. So after a cut, the pin stays off until `control` has run as on a standby.
+//! If the lease is back by then, it is hidden from that call.
+//!
+//! # Minimum off time
+//! A board knows when its own pin went off, but not what another board or its own last run did. It
+//! only knows that all loads are off when its lease begins. So the off time also starts with each
+//! lease, which needs no message and no flash.
 
-use quoring_core::Duration;
+use quoring_core::{Duration, Instant};
 
-use crate::engine::controller::PinFacts;
+use super::binding::Binding;
+use super::cycle::lease_end;
+use super::health::{CycleSettings, NEVER};
 
-/// The most output pins of a board.
-pub(crate) const PINS: usize = 8;
+/// A port may switch a pin off this much early without reporting it, as for its timer's resolution.
+const TIMER_TOLERANCE: Duration = Duration::from_millis(1);
 
 /// An output pin. Only the active board drives it, and a hardware timer switches it off with the
 /// lease, even if the program hangs. List all pins in
@@ -77,7 +89,121 @@ impl Pin {
         Self { min_off, ..self }
     }
 
-    pub(crate) fn facts(self, default_release: Duration) -> PinFacts {
-        PinFacts { number: self.number, release: self.release.unwrap_or(default_release), min_off: self.min_off }
+    /// Returns the time that its load takes to go off.
+    pub(crate) fn release_or(&self, default: Duration) -> Duration {
+        self.release.unwrap_or(default)
     }
+}
+
+/// A pin between two cycles. It consists of integers, and starts as zeros.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct PinState {
+    /// Until when the product wants the pin on.
+    wanted_end: Instant,
+    /// When the timer switches it off before that, or has done so; `NEVER` if it does not.
+    cut: Instant,
+    /// When the timer switches it off for any reason, or has done so.
+    off: Instant,
+    /// When its minimum off time ends, unless it is extended before `off`.
+    rest_end: Instant,
+}
+
+impl PinState {
+    /// Keeps the pin on until `end`, as far as the lease and the minimum off time allow. Each call
+    /// of `control` must repeat it.
+    pub const fn request(&mut self, end: Instant) {
+        self.wanted_end = end;
+    }
+
+    /// Returns whether the pin is on.
+    pub const fn is_on(&self, now: Instant) -> bool {
+        now.0 < self.off.0
+    }
+
+    /// Returns whether switching the pin on `now` could violate its minimum off time.
+    fn must_rest(&self, pin: &Pin, settings: &CycleSettings, now: Instant) -> bool {
+        let may_be_off = !self.is_on(now + TIMER_TOLERANCE + settings.margin);
+        pin.min_off > Duration::ZERO && may_be_off && now < self.rest_end
+    }
+}
+
+/// Prepares a call of `control`, and lets it see a cut.
+pub(super) fn begin_control<'a>(binding: &mut impl Binding<'a>, now: Instant) {
+    let lease_end = lease_end(binding);
+    let mut hides_lease = false;
+    binding.for_each_pin(&mut |binding, pin, state| {
+        let was_cut = now >= state.cut;
+        let is_back = was_cut && now < lease_end.saturating_sub(release(binding, pin));
+        if is_back || was_cut && now >= lease_end {
+            state.cut = NEVER;
+        }
+        state.wanted_end = Instant(0);
+        hides_lease |= is_back;
+    });
+    binding.state().hides_lease = hides_lease;
+}
+
+/// Ends each pin so that its load is off when the product wants that, or at the end of the lease.
+pub(super) fn drive<'a>(binding: &mut impl Binding<'a>) {
+    binding.for_each_pin(&mut drive_pin);
+}
+
+fn release<'a>(binding: &mut impl Binding<'a>, pin: &Pin) -> Duration {
+    pin.release_or(binding.state().checks.settings.default_release)
+}
+
+fn drive_pin<'a>(binding: &mut impl Binding<'a>, pin: &Pin, state: &mut PinState) {
+    let (lease_end, now) = (lease_end(binding), binding.now());
+    let release = release(binding, pin);
+    let limit = lease_end.saturating_sub(release);
+    let wanted_end = core::mem::take(&mut state.wanted_end).saturating_sub(release);
+    let stays_off = binding.state().hides_lease || now >= state.cut;
+    let off = set_timer(binding, pin, state, now, if stays_off { Instant(0) } else { wanted_end.min(limit) });
+    if now >= lease_end {
+        state.rest_end = NEVER;
+    }
+    // The timer may also have expired just before it was set.
+    if stays_off || binding.now() >= state.cut {
+        binding.state().has_work |= now < limit;
+        return;
+    }
+    // A timer that was left running keeps its cause. If that is the product's end, it is no cut.
+    let Some(off) = off else { return };
+    let is_on = now < off || state.cut != NEVER;
+    state.cut = if is_on && limit <= wanted_end { off } else { NEVER };
+}
+
+/// Keeps a pin on until `end`, unless it must rest. Returns when the port switches it off, or
+/// `None` if the timer was left running.
+fn set_timer<'a>(
+    binding: &mut impl Binding<'a>,
+    pin: &Pin,
+    state: &mut PinState,
+    now: Instant,
+    end: Instant,
+) -> Option<Instant> {
+    let must_rest = state.must_rest(pin, &binding.state().checks.settings, now);
+    // The pin may be on or off, so its timer must not be set again, but it can run to its end.
+    if must_rest && state.is_on(now) && state.off <= end {
+        return None;
+    }
+    let mut end = if must_rest { Instant(0) } else { end };
+    binding.drive_until(pin.number, end);
+    let set_at = binding.now();
+    // After a stall in that call, the pin may have gone off and on again.
+    if now < end && state.must_rest(pin, &binding.state().checks.settings, set_at) {
+        end = Instant(0);
+        binding.drive_until(pin.number, end);
+    }
+    let settings = binding.state().checks.settings;
+    state.off = end.saturating_sub(settings.port_margin);
+    let rest_end = end.max(binding.now()) + release(binding, pin) + with_drift(pin.min_off, &settings);
+    state.rest_end = if now < end { rest_end } else { rest_end.min(state.rest_end) };
+    Some(state.off)
+}
+
+/// Returns how long the fastest clock must count for `time` to pass. It avoids a division: 2^19
+/// microseconds are less than a second.
+const fn with_drift(time: Duration, settings: &CycleSettings) -> Duration {
+    Duration(time.0.saturating_add(Duration((time.0 >> 19) + 1).times(settings.drift_ppm).0))
 }

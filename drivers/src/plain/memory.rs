@@ -174,7 +174,12 @@ impl<'a> Parts<'a> {
 impl Sizes {
     /// Returns the size of the largest command, if the ring has room for two messages or more.
     pub const fn command_limit(&self) -> usize {
-        let record = self.frame.saturating_sub(self.trailer + APPEND_HEADER) / ALIGN * ALIGN;
+        Self::command_limit_of(self.frame, self.trailer)
+    }
+
+    /// Returns that limit for messages of `frame` bytes, of which the link needs `trailer`.
+    pub(crate) const fn command_limit_of(frame: usize, trailer: usize) -> usize {
+        let record = frame.saturating_sub(trailer + APPEND_HEADER) / ALIGN * ALIGN;
         record.saturating_sub(HEADER + RequestId::SIZE)
     }
 

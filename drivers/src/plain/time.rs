@@ -19,7 +19,6 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     }
 
     /// Returns the cluster time of the last applied entry.
-    #[cfg(feature = "controller")]
     pub(crate) const fn applied_time(&self) -> Timestamp {
         self.applier.time()
     }

@@ -9,7 +9,7 @@ use super::journal::{Heartbeat, Journal};
 use super::link::{Activity, LinkObserver};
 use super::log::{Identifier, InterfaceName, LoggedFrame, Payload};
 use super::rules::{BusLoad, Commands, HealthReports, Leadership, NodeSettings, Output, Recording, Returns};
-use super::service::{Reason, ServiceFrame, decode_service_frame};
+use super::service::{MaintenanceFrame, Reason, decode_service_frame};
 use super::{BusOptions, WatchOptions, machine, words};
 use crate::sim::Micros;
 
@@ -158,15 +158,17 @@ impl Observer {
         let link = &mut self.links[place];
         let journal = &mut self.journal;
         match service {
-            Some(ServiceFrame::Announcement(..)) => self.has_service = true,
-            Some(ServiceFrame::Health(health)) => {
+            Some(MaintenanceFrame::Announcement(..)) => self.has_service = true,
+            Some(MaintenanceFrame::Health(health)) => {
                 journal.heartbeat.has_rounds |= health.uses_lease;
                 self.settings.hear_health(&health);
                 self.health.hear(&health, self.returns.nodes[health.id].joins, journal);
                 self.output.update(&self.health.fitness, journal);
             }
             // A board with an error announces nothing.
-            Some(ServiceFrame::Reason(node, reason)) if self.has_service || matches!(reason, Reason::Error(1..)) => {
+            Some(MaintenanceFrame::Reason(node, reason))
+                if self.has_service || matches!(reason, Reason::Error(1..)) =>
+            {
                 self.health.fitness.hear_reason(node, reason, journal);
                 self.output.update(&self.health.fitness, journal);
             }

@@ -12,7 +12,7 @@ pub(super) use self::candidate::Candidate;
 use super::WatchOptions;
 use super::log::{Identifier, InterfaceName, LoggedFrame};
 use super::rules::Stretch;
-use super::service::{ServiceFrame, decode_service_frame, lacks_node};
+use super::service::{MaintenanceFrame, decode_service_frame, lacks_node};
 use super::words::{listed, nodes};
 use crate::sim::Micros;
 
@@ -63,8 +63,8 @@ impl BlockSearch {
         self.frames.push_back(*frame);
         self.all.add(frame);
         match decode_service_frame(frame, self.health_id) {
-            Some(ServiceFrame::Health(health)) => self.reporters.insert(health.id),
-            Some(ServiceFrame::Reason(_, reason)) => self.has_idle_board |= lacks_node(reason),
+            Some(MaintenanceFrame::Health(health)) => self.reporters.insert(health.id),
+            Some(MaintenanceFrame::Reason(_, reason)) => self.has_idle_board |= lacks_node(reason),
             _ => {}
         }
         self.candidate_for(frame).is_some_and(|candidate| candidate.hear(frame))

@@ -1,15 +1,15 @@
 //! The frames in which boards report their state: health frames, and a controller's announcements
-//! and reasons. The engine decodes them.
+//! and reasons. The controller's module decodes them.
 
 use quoring::parts::controller::ErrorCode;
-pub(super) use quoring::parts::controller::{ServiceFrame, ServiceReason as Reason, WarningKind};
+pub(super) use quoring::parts::controller::{BoardReason as Reason, MaintenanceFrame, WarningKind};
 
 use super::log::LoggedFrame;
 use super::words::cause_and_fix;
 
 /// `health_id` is the identifier of the health frames of node 0.
-pub(super) fn decode_service_frame(frame: &LoggedFrame, health_id: Option<u32>) -> Option<ServiceFrame> {
-    ServiceFrame::decode(health_id?, frame.id.number, frame.data())
+pub(super) fn decode_service_frame(frame: &LoggedFrame, health_id: Option<u32>) -> Option<MaintenanceFrame> {
+    MaintenanceFrame::decode(health_id?, frame.id.number, frame.data())
 }
 
 /// Returns whether a board with this reason runs no node.
@@ -37,6 +37,10 @@ pub(super) fn reason_texts(reason: Reason) -> (String, String) {
         Reason::Blocked => (
             "cannot get commands applied".into(),
             "Its log or most others are full. Install firmware that can save the state, and do not erase the boards.",
+        ),
+        Reason::OversizedCommand => (
+            "has had a command that is too large to send".into(),
+            "Install firmware with a larger message size or smaller commands.",
         ),
         Reason::NoId => (
             "waits for the id of the machine".into(),

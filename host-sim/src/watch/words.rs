@@ -7,7 +7,7 @@ use quoring::status::Health;
 use quoring::transport::can::{Gist, Heard};
 
 use super::log::LoggedFrame;
-use super::service::{ServiceFrame, reason_texts};
+use super::service::{MaintenanceFrame, reason_texts};
 use crate::sim::Micros;
 
 /// The width of a paragraph.
@@ -94,11 +94,11 @@ pub(super) fn frame(heard: &Heard) -> String {
 }
 
 /// Describes a frame that is not the cluster's.
-pub(super) fn other_frame(frame: &LoggedFrame, service: Option<ServiceFrame>) -> String {
+pub(super) fn other_frame(frame: &LoggedFrame, service: Option<MaintenanceFrame>) -> String {
     match service {
-        Some(ServiceFrame::Announcement(node, _)) => format!("node {node} announces its machine"),
-        Some(ServiceFrame::Health(report)) => health(&report),
-        Some(ServiceFrame::Reason(node, reason)) => format!("node {node} {}", reason_texts(reason).0),
+        Some(MaintenanceFrame::Announcement(node, _)) => format!("node {node} announces its machine"),
+        Some(MaintenanceFrame::Health(report)) => health(&report),
+        Some(MaintenanceFrame::Reason(node, reason)) => format!("node {node} {}", reason_texts(reason).0),
         None => if frame.is_from_bus() { "another device" } else { "an error frame" }.into(),
     }
 }

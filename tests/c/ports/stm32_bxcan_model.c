@@ -37,18 +37,27 @@ static void release(model_t *can, unsigned place)
     memmove(can->order + place, can->order + place + 1, (--can->waiting - place) * sizeof *can->order);
 }
 
-/* A list wins against a mask, and otherwise the lower bank. */
+/* A bank of 16 bits has two masks, which see the upper 11 bits of the identifier, RTR and IDE. */
+static bool matches_half(uint32_t identifier, uint32_t filter)
+{
+    uint32_t half = (identifier >> 16 & 0xFFE0) | (identifier & 2) << 3 | (identifier & 4) << 1;
+    return ((half ^ filter) & filter >> 16) == 0;
+}
+
+/* A list of 32 bits wins against a mask, that against masks of 16 bits, and otherwise the lower bank. */
 static int fifo_for(int bus, uint32_t identifier)
 {
+    enum { LIST, MASK, HALVES };
     const uint32_t *filters = models[0].registers;
     if (filters[FMR] & FINIT) return REJECTED;
-    for (uint32_t rank = 0; rank < 2 * BANKS; rank++) {
+    for (uint32_t rank = 0; rank < 3 * BANKS; rank++) {
         uint32_t bank = rank % BANKS, first = filters[F0R1 + 8 * bank], second = filters[F0R2 + 8 * bank];
         bool is_own = (bank >= (filters[FMR] >> 8 & 63)) == bus;
-        bool is_active = (filters[FA1R] & filters[FS1R]) >> bank & 1;
-        bool is_list = filters[FM1R] >> bank & 1;
-        bool matches = is_list ? identifier == first || identifier == second : ((identifier ^ first) & second) == 0;
-        if (is_own && is_active && is_list == (rank < BANKS) && matches) return filters[FFA1R] >> bank & 1;
+        uint32_t kind = !(filters[FS1R] >> bank & 1) ? HALVES : filters[FM1R] >> bank & 1 ? LIST : MASK;
+        bool matches = kind == LIST   ? identifier == first || identifier == second
+                       : kind == MASK ? ((identifier ^ first) & second) == 0
+                                      : matches_half(identifier, first) || matches_half(identifier, second);
+        if (is_own && (filters[FA1R] >> bank & 1) && kind == rank / BANKS && matches) return filters[FFA1R] >> bank & 1;
     }
     return REJECTED;
 }

@@ -1,6 +1,7 @@
 /* Tests the receive FIFO for commands. Masked interrupts stand for a stall by an erase. */
 #include <assert.h>
 
+#include "../common/quoring_port.h"
 #include "stm32_test.h"
 
 enum { CLUSTER = 0x680, SENSOR = 0x100, COMMAND = 0x190, COMMANDS = 7 };
@@ -51,6 +52,14 @@ static void other_frames_crowd_out_no_command_and_an_overrun_keeps_the_newest(vo
         assert(overruns == (commands > KEPT) && heard[kept - 1] == COMMAND + commands - 1 && heard[kept] == SENSOR);
         for (uint32_t at = 0; at + 1 < kept; at++) assert(heard[at] >= COMMAND && heard[at] < heard[at + 1]);
     }
+}
+
+static void a_mask_gives_all_matching_frames_the_fifo(void)
+{
+    start(0);
+    assert(quoring_port_command_filter((uint8_t)bus, COMMAND, ~(uint32_t)0x0F, 0, note_overrun) == QUORING_OK);
+    stall_with(2);
+    assert(heard[0] == COMMAND && heard[1] == COMMAND + 1 && heard[2] == SENSOR && overruns == 0);
 }
 
 static void a_command_raises_an_interrupt_in_either_format(void)
@@ -105,6 +114,8 @@ static void a_filter_needs_a_bus_with_a_listener(void)
     assert(quoring_stm32_command_filter(BUSES, COMMAND, 0, note_overrun) == QUORING_E_BUS);
     assert(ports[bus].start(&can, CAN_HZ, NULL) == QUORING_OK);
     assert(is_refusal(add(COMMAND, 0), QUORING_E_BUS, "listener"));
+    /* The controller's command inputs are then on a bus with another driver. */
+    assert(quoring_port_command_filter((uint8_t)bus, COMMAND, UINT32_MAX, 0, note_overrun) == QUORING_OK);
 }
 
 void test_command_fifo(int tested)
@@ -112,6 +123,7 @@ void test_command_fifo(int tested)
     bus = tested;
     hal_init_can(bus);
     other_frames_crowd_out_no_command_and_an_overrun_keeps_the_newest();
+    a_mask_gives_all_matching_frames_the_fifo();
     a_command_raises_an_interrupt_in_either_format();
     a_new_start_and_too_many_filters_leave_all_frames_in_one_fifo();
     a_withdrawal_that_drops_a_command_reports_it();

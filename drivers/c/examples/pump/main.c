@@ -34,7 +34,6 @@ static void open_port(void)
     board_check(board_open_flash(&config.flash));
     board_check(quoring_stm32_crc(&config));
     board_check(quoring_stm32_can(&can, BOARD_HZ, quoring_controller_hear));
-    board_check(quoring_add_command_fifo(quoring_stm32_command_filter));
     board_check(quoring_stm32_withdrawal(&config));
     board_check(quoring_add_can(&config, &can));
 #ifdef PUMP_TWO_LINKS

@@ -20,15 +20,13 @@ void quoring_port_tend_bus(void);
 /* A program or custom port may define this: see "Margins" in quoring_controller.h. */
 uint32_t quoring_port_margin_us(void);
 
-QUORING_WEAK void quoring_controller_note_port_end(uint64_t end_us, uint32_t margin_us);
+/* A port defines this if it subtracts a margin from the end of each pin and frame, apart from a
+ * latency of a few milliseconds. */
+uint32_t quoring_port_own_margin_us(void);
 
-/* Tells the controller, if the program has one, the end that this port has got for a pin or a
- * frame, and the margin that it subtracts, apart from a latency of a few milliseconds. So the
- * controller also sees what the program subtracts between itself and the port. */
-static inline void quoring_report_end(uint64_t end_us, uint32_t margin_us)
-{
-    if (quoring_controller_note_port_end) quoring_controller_note_port_end(end_us, margin_us);
-}
+/* quoring_controller.h describes these two. */
+const quoring_flash_timing_t *quoring_port_flash_timing(void);
+int quoring_port_command_filter(uint8_t bus, uint32_t id, uint32_t mask, uint8_t flags, void (*on_overrun)(void));
 
 /* Returns the time from `now_us` to `end_us`, clamped to between 0 and `longest_us`. */
 static inline uint32_t quoring_time_left(uint64_t now_us, uint64_t end_us, uint32_t longest_us)

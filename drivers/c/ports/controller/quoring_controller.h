@@ -29,7 +29,8 @@ extern "C" {
 /* ---- Inputs and outputs ----------------------------------------------------------------------
  * Add them before quoring_controller_open(). A board is healthy enough to drive while it
  * receives all inputs that have a timeout, can send on the buses of all outputs, and can get
- * commands applied.
+ * commands applied. The controller does not open if two inputs or two outputs have the same frames,
+ * or if one has an identifier of the cluster or the maintenance part.
  *
  * Set each timeout to at least three frame periods. A board can lose frames while it erases its
  * flash, so each poll of the node that takes 20 ms or more extends the timeout, by up to an
@@ -39,37 +40,32 @@ extern "C" {
 typedef struct quoring_input {
     uint32_t id;
     uint8_t size;        /* shorter frames are ignored, and longer ones truncated */
-    uint8_t flags;       /* as in quoring_can_t; 0 for a classic 11-bit frame */
+    uint8_t flags;       /* QUORING_CAN_EXTENDED for 29 bits. A frame may be classic or FD */
     uint8_t bus;         /* 0, or 1 for the second bus */
     uint32_t timeout_us; /* the board is unhealthy while the frame is older; 0 if optional */
 
     uint8_t data[QUORING_DATA_BYTES]; /* zeros until the first frame */
-    uint32_t count;                   /* frames received since the last call of `control` */
     uint64_t age_us;                  /* up to one cycle too high; UINT64_MAX until the first frame */
+    uint32_t count;                   /* frames received since the last call of `control` */
     bool is_missing;                  /* it has a timeout, and its frame is late or never came */
 
     struct {
-        struct quoring_input *next;
-        volatile uint32_t writes;
-        volatile uint8_t data[QUORING_DATA_BYTES];
-        volatile uint8_t last_size;
-        volatile uint8_t traits;
-        uint32_t taken;
-        quoring_input_history_t history;
+        quoring_input_slot_t slot;
+        uint8_t received[QUORING_DATA_BYTES];
     } own;
 } quoring_input_t;
 
 /* A frame that only the lease holder sends, and that never arrives after the lease ends. */
 typedef struct quoring_output {
     uint32_t id;
-    uint8_t size, flags, bus;
+    uint8_t size, flags, bus; /* as for an input. With QUORING_CAN_FD, it is a CAN FD frame */
     uint32_t period_us;
 
     uint8_t data[QUORING_DATA_BYTES]; /* set it in each call of `control` */
 
     struct {
-        struct quoring_output *next;
-        uint64_t due_us;
+        quoring_output_slot_t slot;
+        uint8_t last[QUORING_DATA_BYTES];
     } own;
 } quoring_output_t;
 
@@ -94,10 +90,7 @@ typedef struct quoring_match {
     uint32_t received_id; /* of the frame in the input's `data`; not set for a command input */
 
     struct {
-        struct quoring_match *next;
         void *input;
-        bool is_command;
-        volatile uint32_t id;
     } own;
 } quoring_match_t;
 
@@ -120,12 +113,6 @@ void quoring_add_live_output(quoring_output_t *output, quoring_input_t *last);
 
 typedef struct quoring_change {
     uint32_t min_interval_us; /* between two frames */
-
-    struct {
-        struct quoring_change *next;
-        const quoring_output_t *output;
-        uint8_t sent[QUORING_DATA_BYTES];
-    } own;
 } quoring_change_t;
 
 /* Adds an output that is also sent as soon as its data changes. Of several changes within the
@@ -141,25 +128,21 @@ void quoring_add_output_on_change(quoring_output_t *output, quoring_change_t *ch
  * board's pin, leave `drive_until` of the board NULL, and add that function as such a pin. */
 typedef struct quoring_pin {
     void (*drive_until)(uint64_t end_us); /* such as quoring_stm32_drive_pin1_until() */
-    /* The load's turn-off time. Pass the longest one of all pins to quoring_derive_timeouts(). */
+    /* The load's turn-off time. If you call quoring_derive_timeouts(), pass the longest one. */
     uint32_t release_us;
     /* The load stays off for this long, whatever has switched it off: `control`, a late lease, a
      * failover or a restart. A board cannot know when another one has last driven the load. So it
      * also waits this long each time it gets the lease, even if the load was off. */
     uint32_t min_off_us;
 
-    struct {
-        struct quoring_pin *next;
-        uint8_t number;
-        quoring_pin_state_t state;
-    } own;
+    quoring_slot_t own;
 } quoring_pin_t;
 
 void quoring_add_pin(quoring_pin_t *pin);
 
 /* One of several deadlines of the state, on this board's clock. Give each timed output a timer, and
- * do not call quoring_local_deadline(). The `deadline` of quoring_add_time() must still return the
- * earliest one, so that `on_deadline` can remove it. */
+ * do not call quoring_local_deadline(), which then makes the board unhealthy. The `deadline` of
+ * quoring_add_time() must still return the earliest one, so that `on_deadline` can remove it. */
 typedef struct quoring_timer {
     /* Gets the context of `app`, and returns the deadline in cluster time; QUORING_NEVER or 0 for
      * none. */
@@ -170,10 +153,7 @@ typedef struct quoring_timer {
      * restarted since it was set. Such a board yields to one whose timers run. */
     uint64_t end_us;
 
-    struct {
-        struct quoring_timer *next;
-        quoring_timer_state_t state;
-    } own;
+    quoring_slot_t own;
 } quoring_timer_t;
 
 /* It needs quoring_add_time(). For the time of the deadlines, see quoring_cluster_time(). */
@@ -199,10 +179,7 @@ typedef struct quoring_command_input {
     uint8_t tag;              /* unless 0, `apply` gets this byte before the `size` data bytes */
     uint32_t within_us;       /* a leader accepts it within this time, or never; 0 for three election timeouts, but at least 600 ms */
 
-    struct {
-        struct quoring_command_input *next;
-        volatile uint8_t last_size;
-    } own;
+    quoring_input_slot_t own;
 } quoring_command_input_t;
 
 void quoring_add_command_input(quoring_command_input_t *input);
@@ -216,14 +193,17 @@ void quoring_add_matching_command_input(quoring_command_input_t *input, quoring_
  * the state, apart from what it controls: otherwise the next frame would undo a trip. */
 void quoring_add_repeat_filter(bool (*is_repeat)(const void *command, size_t size));
 
-/* Gives the command inputs a receive FIFO of their own, so that no other frames crowd out a STOP
- * while an erase stalls the chip. Call it after you have added all of them, with a function of the
- * port such as quoring_stm32_command_filter(). Returns that function's first error. The filters
- * compare whole identifiers, so with an `id_mask` it adds none, and returns QUORING_E_ARGUMENT.
+/* The command inputs get a receive FIFO of their own, so that no other frames crowd out a STOP while
+ * an erase stalls the chip. The STM32 port provides that. A custom port defines this function, which
+ * the controller calls for each identifier when it opens. `mask` has the bits to compare.
  *
- * A custom port keeps the newest frame in an overrun, and calls `on_overrun`. That causes
+ * The port keeps the newest frame in an overrun, and calls `on_overrun`. That causes
  * QUORING_WARNING_DROPPED_COMMAND for one of the command inputs. It must deliver the command frames
  * in bus order, and each one before any frame that followed it on the bus. */
+int quoring_port_command_filter(uint8_t bus, uint32_t id, uint32_t mask, uint8_t flags, void (*on_overrun)(void));
+
+/* Sets up that FIFO with another function instead, after you have added all command inputs. Returns
+ * its first error. It compares whole identifiers, so an `id_mask` gives QUORING_E_ARGUMENT. */
 int quoring_add_command_fifo(int (*add_filter)(uint8_t bus, uint32_t id, uint8_t flags, void (*on_overrun)(void)));
 
 /* ---- Maintenance -----------------------------------------------------------------------------
@@ -245,8 +225,12 @@ int quoring_add_command_fifo(int (*add_filter)(uint8_t bus, uint32_t id, uint8_t
 
 /* `health_id` is a multiple of 16. Maintenance uses the 16 identifiers from there up, and the 16
  * below. `flags` is 0 or QUORING_CAN_EXTENDED. All nodes must be voters. With a witness, `cluster`
- * must be set and there is no rescue. Call it before quoring_controller_open(). */
+ * must be set and there is no rescue. The controller does not open without this call. */
 void quoring_add_service(uint32_t health_id, uint8_t flags);
+
+/* Lets the controller open without maintenance, as for a cluster with learners. Blank boards then
+ * start an empty cluster by themselves, even after all logs were lost. */
+void quoring_omit_commissioning_and_repair(void);
 
 enum { QUORING_BEGIN = 1, QUORING_ERASE = 2 };
 
@@ -266,13 +250,13 @@ typedef void quoring_control_t(uint64_t now_us);
  * For a minimum off time, use a quoring_pin_t. */
 bool quoring_controller_drives(void);
 
-/* Keeps the output pin on until this time, or with UINT64_MAX for as long as this board has the
- * lease. The pin goes off after each call of `control` that does not call this. */
+/* Keeps the output pin on so that its load is off at this time: the pin goes off `release_us`
+ * earlier. With UINT64_MAX, it is on for as long as this board has the lease. The pin goes off after
+ * each call of `control` that does not call this. */
 void quoring_controller_drive_pin(uint64_t until_us);
 
 /* The same for a pin of quoring_add_pin(); any other pin stays off. During its minimum off time,
- * keep calling it: the pin goes on when that time has passed. The load is off `release_us` after
- * `until_us`. */
+ * keep calling it: the pin goes on when that time has passed. */
 void quoring_pin_drive(quoring_pin_t *pin, uint64_t until_us);
 
 /* Returns whether this board's pin is on, as for counting run hours. */
@@ -302,6 +286,9 @@ typedef struct quoring_command {
  * not retried. Up to `requests` commands, by default 4, can be in flight. Do not submit a frame
  * that all boards receive: their copies arrive in any order. Use a command input.
  *
+ * A command above quoring_command_limit() is not submitted. It makes the board unhealthy until its
+ * next reset, so that no output stays on for lack of it.
+ *
  * While a board misses a required input, its commands expire at once, because its data is stale.
  * Only a leader that has lost the input since its election can still record the fault. To record it
  * on any board, call quoring_submit_within(). */
@@ -311,7 +298,8 @@ bool quoring_controller_submit(quoring_command_t *command, const void *bytes, si
 bool quoring_controller_read(quoring_command_t *command);
 
 /* Sends a frame that needs no lease, such as the status for a panel. It is withdrawn (aborted) if
- * it cannot arrive by `end_us`. Returns QUORING_BUSY if the CAN controller has no space.
+ * it cannot arrive by `end_us`. Returns QUORING_BUSY if the CAN controller has no space, and
+ * QUORING_E_ARGUMENT for an identifier of the cluster or the maintenance part.
  *
  * It also sends a one-time frame that ends with the lease, such as an NMT start or an SDO write.
  * Send that again if the device does not confirm it:
@@ -328,21 +316,12 @@ quoring_t *quoring_controller_node(void);
 
 /* ---- Margins ---------------------------------------------------------------------------------
  * A successor waits for the end of the lease. So the controller ends the lease soon after the
- * required inputs would time out, plus any margin that is subtracted from that end, as for a
- * watchdog. It measures the margin between itself and a port of this package. If it cannot know the
- * margin, the lease keeps its full length, and a lost input costs a gap of up to an election
- * timeout. That is so if the program:
- *
- *  - uses quoring_drive_end() other than by passing it unchanged to quoring_controller_drive_pin(),
- *    quoring_pin_drive() or quoring_controller_send(), or also passes an earlier end to them;
- *  - asks quoring_may_drive() or quoring_drive_token() about a future time; or
- *  - has a `drive_until` or `send_until` that does not call a port of this package.
- *
- * In the cycle in which the controller finds such a margin, it calls `control` a second time. */
+ * required inputs would time out. */
 
-/* Define this for the short gap, and if one result of quoring_drive_end() serves both the
- * controller and an output of your own. Return the largest margin that your code subtracts
- * anywhere, even if that is 0. If it is too small, the output can stay off. */
+/* Define this if your code subtracts a margin from the end of the lease, as for a watchdog: in
+ * `control`, in a custom port, or by asking quoring_may_drive() about a future time. Return the
+ * largest one, and the lease is that much longer. If it is too small, the output can stay off. The
+ * ports of this package declare their own margins. */
 uint32_t quoring_port_margin_us(void);
 
 /* ---- In `main` ------------------------------------------------------------------------------- */
@@ -375,12 +354,20 @@ typedef struct {
 void quoring_controller_hear(const quoring_can_frame_t *frame, uint8_t flags);
 void quoring_controller_hear_second(const quoring_can_frame_t *frame, uint8_t flags);
 
+/* The STM32 port defines this, and a custom one may. It returns the timing of the log's flash, or
+ * NULL if that is unknown. */
+const quoring_flash_timing_t *quoring_port_flash_timing(void);
+
 /* Like quoring_controller_open(), with a custom start function. */
 int quoring_controller_open_with(int (*start)(quoring_t **, void *, size_t, const quoring_config_t *),
                                  const quoring_board_t *board, quoring_config_t *config, quoring_control_t *control);
 
 /* Initializes the controller, once after each reset. Open the port first. `board` and `config` must
- * stay valid. If a controller setting is invalid, it returns an error, and no node starts. */
+ * stay valid. If a controller setting is invalid, it returns an error, no node starts, and
+ * quoring_controller_waits_for() names the fix.
+ *
+ * If `election_timeout_us` is 0, it calls quoring_derive_timeouts() for a bus load of 50 %. That
+ * needs the port's flash timing, and a cluster on CAN without a witness. */
 static inline int quoring_controller_open(const quoring_board_t *board, quoring_config_t *config, quoring_control_t *control)
 {
     return quoring_controller_open_with(quoring_start, board, config, control);
@@ -399,7 +386,8 @@ enum {
     QUORING_REASON_CONTROL, /* `control` has called quoring_controller_unfit() */
     QUORING_REASON_NO_ID,   /* it is blank, and waits for its machine id */
     QUORING_REASON_ERROR,   /* its node has not started or has halted, with `error` */
-    QUORING_REASON_BLOCKED  /* it cannot get commands applied, because logs are full */
+    QUORING_REASON_BLOCKED, /* it cannot get commands applied, because logs are full */
+    QUORING_REASON_OVERSIZED_COMMAND /* `control` has submitted a command that is too large */
 };
 
 /* Returns the reason as of the last cycle: its `kind`, and the fields named above. For an input,
@@ -409,8 +397,8 @@ quoring_reason_t quoring_controller_reason(void);
 /* Mistakes and faults that do not stop the controller. The codes are stable. */
 enum {
     QUORING_WARNING_NONE,
-    QUORING_WARNING_CLUSTER_ID,      /* a product or maintenance `id` is one of the cluster's */
-    QUORING_WARNING_SERVICE_ID,      /* the product uses `id`, a maintenance identifier */
+    QUORING_WARNING_CLUSTER_ID,      /* these two do not occur, because such an `id` is refused */
+    QUORING_WARNING_SERVICE_ID,
     QUORING_WARNING_SLOW_CONTROL,    /* `control` has taken `value` microseconds, more than a cycle */
     QUORING_WARNING_SHORT_FRAME,     /* the frames of the input `id` have only `value` bytes */
     QUORING_WARNING_SHORT_TIMEOUT,   /* they arrive every `value` microseconds, after their timeout */
@@ -428,6 +416,23 @@ quoring_warning_t quoring_controller_warning(void);
  * describes the warning. The text is NUL-terminated and truncated to `size` bytes; 256 are enough
  * for each sentence. The texts are linked only if you call this function. */
 void quoring_controller_waits_for(char *text, size_t size);
+
+/* ---- Internals -------------------------------------------------------------------------------
+ * These are all variables of the controller. The C simulator gives each board its own copies. */
+
+typedef struct {
+    quoring_binding_t binding;
+    void (*earlier_idle)(void *context); /* the hook that the configuration had, or NULL */
+    bool uses_pin;
+} qctl_t;
+
+typedef struct {
+    quoring_queue_t queue;
+    uint8_t rows[QUORING_QUEUED_FRAMES * (QUORING_QUEUED_HEADER + QUORING_DATA_BYTES)];
+} qctl_queue_t;
+
+extern qctl_t qctl;
+extern qctl_queue_t qctl_queue;
 
 #ifdef __cplusplus
 }

@@ -44,5 +44,4 @@ void quoring_esp_drive_until(uint64_t end_us)
     if (left > 0 && esp_timer_start_once(timer, left) != ESP_OK) end_output(NULL);
     if (quoring_esp_stop.under_way > 0) end_output(NULL);
     portEXIT_CRITICAL(&guard);
-    quoring_report_end(end_us, 0);
 }

@@ -84,7 +84,6 @@ static bool set_timer(uint64_t time_us)
 
 int quoring_esp_twai_send_until(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
 {
-    quoring_report_end(end_us, 0);
     if (quoring_esp_controller.bus.bit_rate == 0) return QUORING_E_BUS;
     if (frame->size > 8) return QUORING_E_TOO_LARGE;
     if (!prepare()) return QUORING_E_MEMORY;

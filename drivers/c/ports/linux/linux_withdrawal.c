@@ -205,7 +205,6 @@ const char *quoring_linux_withdrawal_open(quoring_linux_withdrawal_t *withdrawal
 int quoring_linux_can_send_until(const quoring_linux_withdrawal_t *withdrawal, const quoring_can_frame_t *frame,
                                  uint8_t flags, uint64_t end_us)
 {
-    quoring_report_end(end_us, 0);
     bool is_fd = flags & QUORING_CAN_FD;
     if (frame->size > (is_fd ? CANFD_MAX_DLEN : CAN_MAX_DLEN)) return QUORING_E_TOO_LARGE;
     request_t request = {.size = is_fd ? CANFD_MTU : CAN_MTU, .withdrawal_us = end_us > LATENCY_US ? end_us - LATENCY_US : 0};

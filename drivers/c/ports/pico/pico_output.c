@@ -55,5 +55,4 @@ void quoring_pico_drive_until(uint64_t end_us)
     uint32_t mask = save_and_disable_interrupts();
     pio_sm_put(pio, machine, quoring_time_left(time_us_64() + LATENCY_US, end_us, QUORING_LONGEST_DRIVE_US) / ROUND_US);
     restore_interrupts(mask);
-    quoring_report_end(end_us, 0);
 }

@@ -169,8 +169,9 @@ int quoring_stm32_can(quoring_can_t *can, uint32_t clock_hz, quoring_stm32_liste
 void quoring_stm32_can_interrupt(void);
 
 /* Gives the frames with this identifier the controller's second receive FIFO, so that other frames
- * cannot crowd them out while an erase stalls the chip. Pass it to quoring_add_command_fifo(),
- * after you have started the bus with a listener and before you send. A new start undoes it.
+ * cannot crowd them out while an erase stalls the chip. The controller does that for its command
+ * inputs when it opens. Without a controller, call it after you have started the bus with a
+ * listener and before you send. A new start undoes it.
  *
  * **That FIFO has its own interrupt, or the board hangs at the first command.** On bxCAN, also call
  * quoring_stm32_can_interrupt() in the handler of CAN1_RX1, or CAN2_RX1, at the same priority. On

@@ -154,9 +154,18 @@ static void open_command_fifo(controller_t controller)
     put_bits(can + IER, IER_FMPIE1, IER_FMPIE1);
 }
 
-/* Returns false if no bank is free. The filter is a list, because that wins against the mask that
- * accepts all frames. */
-static bool add_command_filter(controller_t controller, uint32_t id, uint8_t flags)
+/* Turns the filter that accepts all data frames into two of 16 bits, which lose against any of 32. */
+static void demote_filter(uint32_t bank)
+{
+    const uint32_t without_rtr = 1u << 4 << 16;
+    put_bits(CAN + FS1R, 1u << bank, 0);
+    put(CAN + F0R1 + bank * BANK_BYTES, without_rtr);
+    put(CAN + F0R2 + bank * BANK_BYTES, without_rtr);
+}
+
+/* Returns false if no bank is free. The filter for one identifier is a list, because that wins
+ * against the mask that accepts all frames. */
+static bool add_command_filter(controller_t controller, uint32_t id, uint32_t mask, uint8_t flags)
 {
     driver_t *driver = driver_of(controller);
     uint32_t first = IS_SECOND(controller) ? SECOND_BANK : 0, bank = first + 1;
@@ -168,11 +177,13 @@ static bool add_command_filter(controller_t controller, uint32_t id, uint8_t fla
     if (bank == first + SECOND_BANK || (is_of_other && (get(CAN + FA1R) & bit))) return false;
     put_bits(CAN + FMR, FMR_FINIT, FMR_FINIT);
     if (is_of_other) put_bits(CAN + FMR, FMR_CAN2SB, (bank + 1) << 8);
-    put_bits(CAN + FM1R, bit, bit);
+    bool is_list = mask == all_bits(flags);
+    if (!is_list) demote_filter(first);
+    put_bits(CAN + FM1R, bit, is_list ? bit : 0);
     put_bits(CAN + FS1R, bit, bit);
     put_bits(CAN + FFA1R, bit, bit);
     put(CAN + F0R1 + bank * BANK_BYTES, encode(id, flags));
-    put(CAN + F0R2 + bank * BANK_BYTES, encode(id, flags));
+    put(CAN + F0R2 + bank * BANK_BYTES, is_list ? encode(id, flags) : encode(mask, flags) | ID_IDE | ID_RTR);
     put_bits(CAN + FA1R, bit, bit);
     put_bits(CAN + FMR, FMR_FINIT, 0);
     driver->command_banks |= bit;

@@ -127,6 +127,8 @@ static void get_data(uint32_t address, quoring_can_frame_t *frame)
     }
 }
 
+static uint32_t all_bits(uint8_t flags) { return flags & QUORING_CAN_EXTENDED ? 0x1FFFFFFF : 0x7FF; }
+
 #if defined(QUORING_STM32F1) || defined(QUORING_STM32F4) || defined(QUORING_STM32L4)
 #include "stm32_bxcan.h"
 #else
@@ -277,20 +279,32 @@ int quoring_stm32_can(quoring_can_t *can, uint32_t clock_hz, quoring_stm32_liste
     return QUORING_OK;
 }
 
-int quoring_stm32_command_filter(uint8_t bus, uint32_t id, uint8_t flags, void (*on_overrun)(void))
+static int filter_commands(uint8_t bus, uint32_t id, uint32_t id_mask, uint8_t flags, void (*on_overrun)(void))
 {
     controller_t controller = bus == 0 ? FIRST : SECOND;
     driver_t *driver = driver_of(controller);
     if (!on_overrun) return QUORING_E_CALLBACK;
     if (bus >= CONTROLLERS || driver->bus.bit_rate == 0 || !driver->listener) return refuse(NO_LISTENER, QUORING_E_BUS);
     uint32_t mask = mask_interrupts();
-    bool is_added = add_command_filter(controller, id, flags);
+    bool is_added = add_command_filter(controller, id, id_mask, flags);
     /* Commands in both FIFOs would lose their order. */
     if (!is_added) remove_command_filters(controller);
     driver->on_overrun = on_overrun;
     driver->take_command = take_command;
     restore_interrupts(mask);
     return is_added ? QUORING_OK : refuse(NO_FREE_FILTER, QUORING_E_TOO_LARGE);
+}
+
+int quoring_stm32_command_filter(uint8_t bus, uint32_t id, uint8_t flags, void (*on_overrun)(void))
+{
+    return filter_commands(bus, id, all_bits(flags), flags, on_overrun);
+}
+
+int quoring_port_command_filter(uint8_t bus, uint32_t id, uint32_t mask, uint8_t flags, void (*on_overrun)(void))
+{
+    /* The program may have its own driver for that bus. */
+    if (bus >= CONTROLLERS || !driver_of(bus == 0 ? FIRST : SECOND)->listener) return QUORING_OK;
+    return filter_commands(bus, id, mask & all_bits(flags), flags, on_overrun);
 }
 
 int quoring_stm32_can_send(const quoring_can_frame_t *frame, uint8_t flags) { return send_on(FIRST, frame, flags); }

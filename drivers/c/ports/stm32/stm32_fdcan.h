@@ -262,7 +262,7 @@ static void open_command_fifo(controller_t controller)
 }
 
 /* Returns false if no filter is free. */
-static bool add_command_filter(controller_t controller, uint32_t id, uint8_t flags)
+static bool add_command_filter(controller_t controller, uint32_t id, uint32_t mask, uint8_t flags)
 {
     const uint32_t by_mask = 2u << 30, to_fifo = 2;
     bool is_extended = flags & QUORING_CAN_EXTENDED;
@@ -274,8 +274,8 @@ static bool add_command_filter(controller_t controller, uint32_t id, uint8_t fla
         if (filter == end) return false;
     } while (get(filter) != 0);
     /* The first word switches the filter on. */
-    if (is_extended) put(filter + 4, by_mask | 0x1FFFFFFF);
-    put(filter, is_extended ? to_fifo << 29 | (id & 0x1FFFFFFF) : by_mask | to_fifo << 27 | (id & 0x7FF) << 16 | 0x7FF);
+    if (is_extended) put(filter + 4, by_mask | mask);
+    put(filter, is_extended ? to_fifo << 29 | (id & 0x1FFFFFFF) : by_mask | to_fifo << 27 | (id & 0x7FF) << 16 | mask);
     return true;
 }
 

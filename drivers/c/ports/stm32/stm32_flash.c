@@ -232,3 +232,5 @@ const quoring_flash_timing_t *quoring_stm32_flash_timing(void)
     timing = (quoring_flash_timing_t){WRITE_US, ERASE_US, quoring_stm32_has_separate_bank};
     return &timing;
 }
+
+const quoring_flash_timing_t *quoring_port_flash_timing(void) { return quoring_stm32_flash_timing(); }

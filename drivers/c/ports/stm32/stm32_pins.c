@@ -67,7 +67,6 @@ static void drive_until(uint32_t channel, uint64_t end_us)
     uint32_t passed = (uint16_t)(get(TIM3 + CNT) - count);
     if (passed + SHORTEST_DRIVE >= left) set_mode(channel, LOW);
     restore_interrupts(mask);
-    quoring_report_end(end_us, 0);
 }
 
 #endif

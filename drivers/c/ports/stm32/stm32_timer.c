@@ -128,7 +128,6 @@ void quoring_stm32_drive_until(uint64_t end_us)
     /* A match that was missed would come again only after a whole period of the counter. */
     if (ticks_since_reading() + SHORTEST_DRIVE >= left) put(TIM2 + CCMR1, LOW);
     restore_interrupts(mask);
-    quoring_report_end(end_us, 0);
 }
 
 bool quoring_stm32_set_alarm(uint64_t time_us)

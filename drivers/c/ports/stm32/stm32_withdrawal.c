@@ -75,7 +75,6 @@ static uint64_t allow_for_other(controller_t controller, uint64_t end_us)
 
 static int send_until(controller_t controller, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
 {
-    quoring_report_end(end_us, 0);
     if (!has_handler) return QUORING_E_CALLBACK;
     const quoring_can_t *bus = quoring_stm32_bus(controller);
     if (bus->bit_rate == 0) return QUORING_E_BUS;

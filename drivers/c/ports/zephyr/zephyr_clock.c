@@ -131,7 +131,6 @@ void quoring_zephyr_drive_until(uint64_t end_us)
     bool has_stated_margin = quoring_zephyr_extra_stall_us() == 0;
     k_spin_unlock(&output_lock, key);
     if (has_stated_margin) report_short_lease(end_us, is_on);
-    quoring_report_end(end_us, CONFIG_QUORING_STALL_MS * USEC_PER_MSEC);
 }
 
 void quoring_zephyr_shorten_output(void)
@@ -142,3 +141,5 @@ void quoring_zephyr_shorten_output(void)
 }
 
 #endif
+
+uint32_t quoring_port_own_margin_us(void) { return CONFIG_QUORING_STALL_MS * USEC_PER_MSEC; }

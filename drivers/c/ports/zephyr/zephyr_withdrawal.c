@@ -101,7 +101,6 @@ static int send_locked(const quoring_can_frame_t *frame, uint8_t flags, uint64_t
 
 int quoring_zephyr_can_send_until(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
 {
-    quoring_report_end(end_us, CONFIG_QUORING_STALL_MS * USEC_PER_MSEC);
     const quoring_can_t *bus = quoring_zephyr_bus();
     if (bus->bit_rate == 0) return QUORING_E_BUS;
     if (frame->size > (flags & bus->flags & QUORING_CAN_FD ? 64 : 8)) return QUORING_E_TOO_LARGE;

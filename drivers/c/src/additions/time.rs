@@ -1,22 +1,14 @@
 //! `quoring_time.h`
 
 use quoring::Instant;
-use quoring::parts::Late;
-use quoring::state::LocalTimer;
 
 use crate::application::{AfterPoll, Application};
 use crate::code::{Code, require};
 use crate::config::Kind;
 use crate::ffi::config::{Addition, Extensible};
-use crate::ffi::{CallerState, In, Kept, RawTime};
+use crate::ffi::{In, RawTime};
 use crate::handle::NodeHandle;
 use crate::node::Node;
-use crate::timer::deadline_at;
-
-/// `quoring_timer_state_t`
-pub type TimerState = Late<LocalTimer>;
-
-impl CallerState for TimerState {}
 
 pub fn add(config: Extensible, time: In<Addition<RawTime>>) -> Result<(), Code> {
     config.extend(Kind::Time, |additions| {
@@ -40,15 +32,6 @@ pub fn local_deadline(node: NodeHandle) -> u64 {
 pub fn cluster_time(node: NodeHandle, now: u64) -> u64 {
     let time = node.get().and_then(|node| node.enter(|node| Ok(node.cluster_time(Instant(now)))));
     time.ok().flatten().map_or(0, |time| time.0)
-}
-
-pub fn update_timer(node: NodeHandle, mut timer: Kept<TimerState>, deadline: u64) -> u64 {
-    let (Ok(node), Ok(timer)) = (node.get(), timer.get()) else { return 0 };
-    let timer = match timer {
-        Late::Filled(timer) => timer,
-        empty => empty.fill(LocalTimer::default()),
-    };
-    node.enter(|node| Ok(node.update_local_timer(timer, deadline_at(deadline)).0)).unwrap_or(0)
 }
 
 fn follow_locally(node: &mut Node, app: &Application) {

@@ -1,11 +1,9 @@
 //! `quoring_time.h` in a library without the feature.
 
-pub use core::convert::Infallible as TimerState;
-
 use crate::code::Code;
 use crate::config::Kind;
 use crate::ffi::config::{Addition, Extensible};
-use crate::ffi::{In, Kept, RawTime};
+use crate::ffi::{In, RawTime};
 use crate::handle::NodeHandle;
 
 pub fn add(config: Extensible, _: In<Addition<RawTime>>) -> Result<(), Code> {
@@ -17,9 +15,5 @@ pub const fn local_deadline(_: NodeHandle) -> u64 {
 }
 
 pub const fn cluster_time(_: NodeHandle, _: u64) -> u64 {
-    0
-}
-
-pub const fn update_timer(_: NodeHandle, _: Kept<TimerState>, _: u64) -> u64 {
     0
 }

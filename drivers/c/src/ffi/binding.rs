@@ -1,172 +1,187 @@
-//! The structures of `quoring_binding.h` with functions of the caller, and `quoring_board_t`.
+//! The structures of `quoring_binding.h`, and `quoring_board_t`.
 
+use core::cell::Cell;
 use core::ffi::c_void;
-use core::ptr;
+use core::sync::atomic::{AtomicBool, AtomicU8};
+use core::{iter, slice};
 
-use quoring::parts::controller::{InputHistory, PinState};
+use quoring::parts::Late;
+use quoring::parts::controller::{CommandQueue, Maintenance, MaintenanceInbox, QueueCounters};
 
 use super::callbacks::call;
-use super::{Given, In, Kept, Out, RawCanFrame};
+use super::slots::{CInput, COutput, DriveFunction, FrameLink, Link, Opaque, RawCommand, RawPin, RawTimer};
+use super::{Given, Kept, RawCanFrame, check};
 use crate::code::Code;
 
-/// An input, an output or a pin in one of the caller's lists.
+/// `quoring_binding_t`
+#[repr(C)]
+pub struct RawBinding<Tables, Program> {
+    pub(super) tables: Tables,
+    pub(super) program: Program,
+}
+
+impl<Tables, Program> Kept<RawBinding<Tables, Program>> {
+    /// Returns the part that an interrupt may use.
+    pub fn tables(&self) -> Result<&'static Tables, Code> {
+        // SAFETY: the binding is static, and all fields of its tables are cells or atomics.
+        check(self.0).map(|()| unsafe { &(*self.0).tables })
+    }
+
+    /// Returns the part that only the loop uses.
+    pub fn program(&self) -> Result<Shared<Program>, Code> {
+        // SAFETY: the caller has a binding there.
+        check(self.0).map(|()| Shared(unsafe { &raw mut (*self.0).program }))
+    }
+}
+
+/// A value that the caller's functions also change. Borrow it only between their calls.
+pub struct Shared<T>(*mut T);
+
+impl<T> Shared<T> {
+    pub const fn get(&mut self) -> &mut T {
+        // SAFETY: the pointer is checked, and no borrow spans a callback that uses the value.
+        unsafe { &mut *self.0 }
+    }
+}
+
+/// `quoring_tables_t`. `Parts` is the code of the optional parts, and `Timer` the state of a timer.
+/// An interrupt reads nothing but `is_open` until that is set, and the lists are complete by then.
+#[repr(C)]
+pub struct RawTables<Parts, Timer: 'static> {
+    pub(super) inputs: FrameLink,
+    pub(super) command_inputs: FrameLink,
+    pub(super) outputs: FrameLink,
+    pub(super) pins: Link<RawPin>,
+    pub(super) timers: Link<RawTimer<Timer>>,
+    /// The commands that are in flight or have just ended.
+    pub commands: Link<RawCommand>,
+    pub queue: Link<RawQueue>,
+    pub parts: Parts,
+    pub health_id: Cell<u32>,
+    pub service_flags: Cell<u8>,
+    pub(super) data_bytes: Cell<u8>,
+    pub omits_service: Cell<u8>,
+    pub is_open: AtomicBool,
+    pub inbox: MaintenanceInbox,
+    pub maintenance: Opaque<Late<Maintenance>, 40>,
+}
+
+impl<Parts, Timer> RawTables<Parts, Timer> {
+    /// Returns `QUORING_DATA_BYTES`, if any list has an item.
+    pub const fn width(&self) -> usize {
+        self.data_bytes.get() as usize
+    }
+
+    pub fn inputs(&self) -> impl Iterator<Item = CInput> {
+        // SAFETY: `controller.c` sets the width before it lists an input there.
+        unsafe { self.inputs.inputs(self.width()) }
+    }
+
+    pub fn command_inputs(&self) -> impl Iterator<Item = CInput> {
+        // SAFETY: `controller.c` lists only command inputs there.
+        unsafe { self.command_inputs.command_inputs() }
+    }
+
+    pub fn outputs(&self) -> impl Iterator<Item = COutput> {
+        // SAFETY: `controller.c` sets the width before it lists an output there.
+        unsafe { self.outputs.outputs(self.width()) }
+    }
+
+    pub fn pins(&self) -> impl Iterator<Item = &'static RawPin> + use<Parts, Timer> {
+        iter::successors(self.pins.get(), |pin| pin.own.next.get())
+    }
+
+    pub fn timers(&self) -> impl Iterator<Item = &'static RawTimer<Timer>> + use<Parts, Timer> {
+        iter::successors(self.timers.get(), |timer| timer.own.next.get())
+    }
+
+    pub fn command_queue(&self) -> Option<CommandQueue<'static>> {
+        let (queue, width) = (self.queue.get()?, self.width());
+        let capacity = queue.capacity.get();
+        // SAFETY: `controller.c` has this many rows there, which only the library uses.
+        let rows = unsafe { slice::from_raw_parts(queue.rows.get(), capacity * CommandQueue::row_size(width)) };
+        Some(CommandQueue::new(&queue.counters, rows, capacity, width))
+    }
+}
+
+type MaskFilter = Option<unsafe extern "C" fn(u8, u32, u32, u8, Callback) -> Code>;
+
+/// A function that adds an acceptance filter for one identifier.
 #[repr(transparent)]
-#[derive(Clone, Copy)]
-pub struct Cursor(*mut c_void);
+pub struct ExactFilter(Option<unsafe extern "C" fn(u8, u32, u8, Callback) -> Code>);
 
-impl Cursor {
-    /// The place before the first item.
-    pub const START: Self = Self(ptr::null_mut());
-}
-
-/// `quoring_binding_frame_t`
-#[repr(C)]
-#[derive(Clone, Copy, Default)]
-pub struct RawFrame {
-    pub id: u32,
-    pub size: u8,
-    pub flags: u8,
-    pub bus: u8,
-}
-
-/// `quoring_binding_input_t`
-#[repr(C)]
-pub struct RawInput {
-    pub frame: RawFrame,
-    pub timeout_us: u32,
-    pub last_size: u8,
-    pub has_frame: u8,
-    pub is_monitored: u8,
-    pub has_overflowed: u8,
-    pub is_live: u8,
-    pub history: Kept<InputHistory>,
-    pub age_us: Out<u64>,
-    pub is_missing: Out<bool>,
-}
-
-/// `quoring_binding_output_t`
-#[repr(C)]
-pub struct RawOutput {
-    pub frame: RawFrame,
-    pub period_us: u32,
-    pub min_interval_us: u32,
-    pub has_changed: u8,
-    pub has_data: u8,
-    pub data: In<u8>,
-    pub due_us: Kept<u64>,
-}
-
-/// `quoring_binding_pin_t`
-#[repr(C)]
-pub struct RawPin {
-    pub(super) drive_until: Option<unsafe extern "C" fn(u64)>,
-    pub release_us: u32,
-    pub min_off_us: u32,
-    pub state: Kept<PinState>,
-}
-
-impl RawPin {
+impl ExactFilter {
     pub const fn is_present(&self) -> bool {
-        self.drive_until.is_some()
-    }
-
-    pub fn drive_until(&self, end: u64) {
-        call!(self.drive_until, (end), ());
+        self.0.is_some()
     }
 }
 
-/// `quoring_binding_queued_t`
-#[repr(C)]
-pub struct RawQueued {
-    pub frame: RawFrame,
-    pub within_us: u32,
-    pub age_us: u32,
-    pub queued: u32,
-    pub capacity: u32,
-    pub has_filter: u8,
-    pub is_repeat: u8,
-    pub command: [u8; 65],
-}
-
-/// A structure of integers and raw pointers, which a callback fills in.
-pub trait Description: Sized {
-    fn zeroed() -> Self {
-        // SAFETY: the types below consist of integers, raw pointers and optional functions.
-        unsafe { core::mem::zeroed() }
-    }
-}
-
-impl Description for RawInput {}
-impl Description for RawOutput {}
-impl Description for RawPin {}
-impl Description for RawQueued {}
-
-/// A function that walks one of the caller's lists.
-#[repr(transparent)]
-pub struct NextFunction<T>(Option<unsafe extern "C" fn(Cursor, *mut T) -> Cursor>);
-
-impl<T: Description> NextFunction<T> {
-    /// Moves to the next item, and returns its description.
-    pub fn next(&self, cursor: &mut Cursor) -> Option<T> {
-        let mut item = T::zeroed();
-        *cursor = call!(self.0, (*cursor, &raw mut item), Cursor::START);
-        (!cursor.0.is_null()).then_some(item)
-    }
-}
-
-/// `quoring_binding_calls_t`
-#[repr(C)]
-pub struct RawCalls {
-    pub(super) start: Option<unsafe extern "C" fn() -> Code>,
-    pub(super) control: Option<unsafe extern "C" fn(u64) -> bool>,
-    pub next_input: NextFunction<RawInput>,
-    pub next_output: NextFunction<RawOutput>,
-    pub next_pin: NextFunction<RawPin>,
-    pub(super) note_sent: Option<unsafe extern "C" fn(Cursor)>,
-}
-
-impl RawCalls {
-    pub fn start(&self) -> Code {
-        call!(self.start, (), Code::E_CALLBACK)
-    }
-
-    pub fn control(&self, now: u64) -> bool {
-        call!(self.control, (now), false)
-    }
-
-    pub fn note_sent(&self, output: Cursor) {
-        call!(self.note_sent, (output), ());
-    }
-}
-
-/// `quoring_binding_queue_t`
+/// `quoring_queue_t`
 #[repr(C)]
 pub struct RawQueue {
-    pub next_input: NextFunction<RawInput>,
-    pub(super) stamp: Option<unsafe extern "C" fn(u64)>,
-    pub(super) peek: Option<unsafe extern "C" fn(*mut RawQueued) -> bool>,
-    pub(super) pop: Callback,
+    pub(super) rows: Cell<*const AtomicU8>,
+    pub(super) capacity: Cell<usize>,
+    pub(super) is_repeat: Cell<Option<unsafe extern "C" fn(*const u8, usize) -> bool>>,
+    pub(super) add_filter: Cell<MaskFilter>,
+    pub(super) on_overrun: Cell<Callback>,
+    pub(super) counters: QueueCounters,
+    pub has_filters: Cell<u8>,
 }
 
 impl RawQueue {
-    pub fn stamp(&self, now: u64) {
-        call!(self.stamp, (now), ());
+    pub const fn has_repeat_filter(&self) -> bool {
+        self.is_repeat.get().is_some()
     }
 
-    pub fn peek(&self) -> Option<RawQueued> {
-        let mut oldest = RawQueued::zeroed();
-        call!(self.peek, (&raw mut oldest), false).then_some(oldest)
+    pub fn is_repeat(&self, command: &[u8]) -> bool {
+        call!(self.is_repeat.get(), (command.as_ptr(), command.len()), false)
     }
 
-    pub fn pop(&self) {
-        self.pop.run();
+    /// Lets the port add a filter, if it can.
+    pub fn add_port_filter(&self, bus: u8, id: u32, mask: u32, flags: u8) -> Code {
+        call!(self.add_filter.get(), (bus, id, mask, flags, self.on_overrun.get()), Code::OK)
+    }
+
+    pub fn add_exact_filter(&self, add: &ExactFilter, bus: u8, id: u32, flags: u8) -> Code {
+        call!(add.0, (bus, id, flags, self.on_overrun.get()), Code::E_CALLBACK)
+    }
+}
+
+/// A function that starts a node, whose handle has the type `Node`, with a `Config`.
+#[repr(transparent)]
+#[derive(Clone, Copy)]
+pub struct StartFunction<Node, Config>(
+    pub(super) Option<unsafe extern "C" fn(*mut Node, *mut c_void, usize, Config) -> Code>,
+);
+
+impl<Node, Config> StartFunction<Node, Config> {
+    pub fn run(self, node: &mut Node, board: &RawBoard, config: Config) -> Code {
+        call!(self.0, (node, board.memory, board.memory_size, config), Code::E_CALLBACK)
+    }
+}
+
+/// `quoring_control_t`
+#[repr(transparent)]
+#[derive(Clone, Copy)]
+pub struct ControlFunction(pub(super) Option<unsafe extern "C" fn(u64)>);
+
+impl ControlFunction {
+    pub fn run(self, now: u64) {
+        call!(self.0, (now), ());
     }
 }
 
 /// An optional function without arguments, whose result has the type `R`.
 #[repr(transparent)]
-#[derive(Clone, Copy)]
-pub struct Callback<R = ()>(Option<unsafe extern "C" fn() -> R>);
+pub struct Callback<R = ()>(pub(super) Option<unsafe extern "C" fn() -> R>);
+
+impl<R> Clone for Callback<R> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<R> Copy for Callback<R> {}
 
 impl<R> Callback<R> {
     pub const fn is_present(&self) -> bool {
@@ -187,8 +202,8 @@ pub struct RawBoard {
     pub(super) memory: *mut c_void,
     pub(super) memory_size: usize,
     pub(super) send_until: [SendFunction; 2],
-    pub(super) drive_until: Option<unsafe extern "C" fn(u64)>,
-    pub(super) release_us: u32,
+    pub drive_until: DriveFunction,
+    pub release_us: u32,
     pub feed_watchdog: Callback,
     pub is_begin_pressed: Callback<bool>,
     pub is_erase_pressed: Callback<bool>,

@@ -4,5 +4,6 @@ mod board;
 #[cfg(not(miri))]
 mod can;
 mod header;
+mod interrupt;
 mod miri;
 mod mixed;

@@ -1,17 +1,21 @@
 /* The boards that run the controller. No other file of the C simulator (`quoring_rig`) refers to
  * it, so a test of firmware with a loop of its own needs nothing of this folder. */
 #include "../rig.h"
-#include "controller_parts.h"
+#include "quoring_controller.h"
 
 enum { HOLD_US = 4 * SECOND, RELEASE_US = SECOND / 2 };
 
 /* The port's FIFO for commands. It keeps as many frames as that of an STM32G0 or G4. */
-enum { KEPT_COMMANDS = 2 };
+enum { KEPT_COMMANDS = 2, FILTERS = 35 };
 
 typedef struct {
     void (*on_overrun)(void);
     uint64_t interrupt_time;
-    unsigned count;
+    unsigned filter_count, count;
+    struct {
+        uint32_t id, mask;
+        uint8_t bus, flags;
+    } filters[FILTERS];
     struct {
         quoring_can_frame_t frame;
         uint8_t bus, flags;
@@ -28,15 +32,37 @@ static struct {
         uint64_t end_us, load_end_us;
     } pins[1 + ADDED_PINS];
     command_fifo_t fifo;
+    quoring_flash_timing_t flash_timing;
 } firmware;
+
+#define EACH(type, item, list, next) for (type *item = qctl.binding.tables.list; item; item = item->next)
+#define EACH_PIN(pin) EACH(quoring_pin_t, pin, pins, own.next)
+#define EACH_OUTPUT(output) EACH(const quoring_output_t, output, outputs, own.slot.next)
 
 /* ---- Received frames ------------------------------------------------------------------------- */
 
-static int add_command_filter(uint8_t bus, uint32_t id, uint8_t flags, void (*on_overrun)(void))
+/* The functions of the port are weak, for a test that also opens a controller by itself. */
+__attribute__((weak)) int quoring_port_command_filter(uint8_t bus, uint32_t id, uint32_t mask, uint8_t flags, void (*on_overrun)(void))
 {
-    (void)bus, (void)id, (void)flags;
-    firmware.fifo.on_overrun = on_overrun;
+    command_fifo_t *fifo = &firmware.fifo;
+    if (!qrig_entered()) return QUORING_OK;
+    if (fifo->filter_count == FILTERS) return QUORING_E_TOO_LARGE;
+    fifo->filters[fifo->filter_count].id = id;
+    fifo->filters[fifo->filter_count].mask = mask;
+    fifo->filters[fifo->filter_count].bus = bus;
+    fifo->filters[fifo->filter_count++].flags = flags;
+    fifo->on_overrun = on_overrun;
     return QUORING_OK;
+}
+
+static bool passes_filter(uint8_t bus, uint32_t id, uint8_t flags)
+{
+    const command_fifo_t *fifo = &firmware.fifo;
+    for (unsigned at = 0; at < fifo->filter_count; at++) {
+        bool is_same_kind = fifo->filters[at].bus == bus && fifo->filters[at].flags == (flags & QUORING_CAN_EXTENDED);
+        if (is_same_kind && !((fifo->filters[at].id ^ id) & fifo->filters[at].mask)) return true;
+    }
+    return false;
 }
 
 static void empty_fifo(void)
@@ -65,10 +91,7 @@ static void hear_in_stall(uint8_t bus, const quoring_can_frame_t *frame, uint8_t
 {
     const board_t *board = qrig_entered();
     command_fifo_t *fifo = &firmware.fifo;
-    /* The port's filters compare only the identifier, so all pages get into the FIFO. */
-    const quoring_command_input_t *input = qctl_queue.inputs;
-    while (input && (input->id != frame->id || input->bus != bus || input->flags != flags)) input = input->own.next;
-    if (!input || !fifo->on_overrun) return;
+    if (!passes_filter(bus, frame->id, flags)) return;
     uint64_t now = board->rig->now;
     if (now >= fifo->interrupt_time) empty_fifo();
     fifo->interrupt_time = now + 1 + (board->stall_end - now - 1) % (board->rig->config.erase_us | 1);
@@ -85,14 +108,34 @@ static void hear_in_stall(uint8_t bus, const quoring_can_frame_t *frame, uint8_t
 
 static int send_on_first(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
 {
-    quoring_controller_note_port_end(end_us, 0);
     return quoring_rig_send_on(QUORING_FIRST_LINK, frame, flags, end_us);
 }
 
 static int send_on_second(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
 {
-    quoring_controller_note_port_end(end_us, 0);
     return quoring_rig_send_on(QUORING_SECOND_LINK, frame, flags, end_us);
+}
+
+__attribute__((weak)) const quoring_flash_timing_t *quoring_port_flash_timing(void)
+{
+    const board_t *board = qrig_entered();
+    if (!board) return NULL;
+    const quoring_rig_config_t *test = &board->rig->config;
+    uint32_t words = board->config.flash.word_size ? 256 / board->config.flash.word_size : 0;
+    uint32_t erase_us = board->config.flash.overwrites ? 0 : test->erase_us;
+    firmware.flash_timing = (quoring_flash_timing_t){words * test->word_write_us, erase_us, test->erases_in_background};
+    return &firmware.flash_timing;
+}
+
+/* The added pins are numbered from 1. Returns 0 for any other. */
+static unsigned number_of(const quoring_pin_t *wanted)
+{
+    unsigned number = 1;
+    EACH_PIN(pin) {
+        if (pin == wanted) return number;
+        number++;
+    }
+    return 0;
 }
 
 static uint64_t clock_of(const board_t *board) { return qrig_clock_at(board, qrig_board_time(board)); }
@@ -100,12 +143,13 @@ static uint64_t clock_of(const board_t *board) { return qrig_clock_at(board, qri
 /* The load follows the pin after its release time. */
 static void set_pin(uint8_t number, uint64_t end_us)
 {
-    const quoring_pin_t *pin = &qctl.pin;
-    while (pin->own.number != number) pin = pin->own.next;
+    uint32_t release_us = 0;
+    EACH_PIN(pin) {
+        if (number_of(pin) == number) release_us = pin->release_us;
+    }
     uint64_t now_us = clock_of(qrig_entered());
-    quoring_controller_note_port_end(end_us, 0);
-    if (!pin->release_us) firmware.pins[number].load_end_us = end_us;
-    else if (now_us < later(end_us, firmware.pins[number].end_us)) firmware.pins[number].load_end_us = later(now_us, end_us) + pin->release_us;
+    if (!release_us) firmware.pins[number].load_end_us = end_us;
+    else if (now_us < later(end_us, firmware.pins[number].end_us)) firmware.pins[number].load_end_us = later(now_us, end_us) + release_us;
     firmware.pins[number].end_us = end_us;
 }
 
@@ -116,10 +160,10 @@ DRIVE(0) DRIVE(1) DRIVE(2) DRIVE(3) DRIVE(4) DRIVE(5) DRIVE(6) DRIVE(7)
 static void install_pins(quoring_rig_t *rig)
 {
     static void (*const drives[ADDED_PINS])(uint64_t) = {drive_1, drive_2, drive_3, drive_4, drive_5, drive_6, drive_7};
-    for (quoring_pin_t *pin = qctl.pin.own.next; pin; pin = pin->own.next) {
-        if (pin->own.number > ADDED_PINS) qrig_exit("the simulator supports at most 7 added pins.");
+    EACH_PIN(pin) {
+        if (number_of(pin) > ADDED_PINS) qrig_exit("the simulator supports at most 7 added pins.");
         if (!qrig_is_named(rig, pin)) qrig_exit("all boards share a pin. Name it with QUORING_RIG_VARIABLE.");
-        pin->drive_until = drives[pin->own.number - 1];
+        pin->drive_until = drives[number_of(pin) - 1];
     }
 }
 
@@ -143,9 +187,6 @@ static void control(uint64_t now_us)
     board->control_begin = qrig_board_time(board);
     board->rig->control(now_us);
     if (quoring_rig_faults(board->rig, board->id) & QUORING_FAULT_SENSOR) quoring_controller_unfit();
-    /* The simulator's checks must not look like a product that subtracts a margin. */
-    qctl.binding.ignored_reads += board->lease_reads;
-    board->lease_reads = 0;
 }
 
 /* ---- Mistakes -------------------------------------------------------------------------------- */
@@ -158,14 +199,13 @@ static void require_name(quoring_rig_t *rig, const void *variable, const char *k
 
 static void check_names(quoring_rig_t *rig)
 {
-    for (const quoring_input_t *input = qctl.inputs; input; input = input->own.next) require_name(rig, input, "an input");
-    for (const quoring_output_t *output = qctl.outputs; output; output = output->own.next) require_name(rig, output, "an output");
-    for (const quoring_command_input_t *input = qctl_queue.inputs; input; input = input->own.next) {
-        require_name(rig, input, "a command input");
+    EACH(const quoring_input_t, input, inputs, own.slot.next) {
+        require_name(rig, input, "an input");
+        if (input->own.slot.match) require_name(rig, input->own.slot.match, "a match");
     }
-    for (const quoring_timer_t *timer = qctl.timers; timer; timer = timer->own.next) require_name(rig, timer, "a timer");
-    for (const quoring_match_t *match = qctl.matches; match; match = match->own.next) require_name(rig, match, "a match");
-    for (const quoring_change_t *change = qctl.changes; change; change = change->own.next) require_name(rig, change, "a change");
+    EACH(const quoring_command_input_t, input, command_inputs, own.next) require_name(rig, input, "a command input");
+    EACH_OUTPUT(output) require_name(rig, output, "an output");
+    EACH(const quoring_timer_t, timer, timers, own.next) require_name(rig, timer, "a timer");
 }
 
 /* A product can work with such a mistake, so the run continues. A process prints each kind once. */
@@ -177,18 +217,19 @@ static void print_mistake(const board_t *board)
     if (!is_mistake || printed >> kind & 1) return;
     printed |= 1u << kind;
     char text[256];
-    qctl_write_warning(text, sizeof text);
+    quoring_binding_warning_text(&qctl.binding, text, sizeof text);
     fprintf(stderr, "warning: board %u: %s.\n", board->id, text);
 }
 
 static void check_cycle(board_t *board)
 {
-    for (const quoring_command_t *command = qctl.commands; command; command = command->own.next) {
-        require_name(board->rig, command, "a command");
-    }
+    EACH(const quoring_command_t, command, commands, own.next) require_name(board->rig, command, "a command");
     print_mistake(board);
     if (qctl.uses_pin && !firmware.board.drive_until) qrig_fail(board->rig, "a pin needs `lease_drift_ppm`.");
-    if (!qctl.binding.reason.error || board->node || board->must_restart) return;
+    if (quoring_controller_reason().kind == QUORING_REASON_OVERSIZED_COMMAND) {
+        qrig_fail(board->rig, "board %u: %s.", board->id, quoring_text(QUORING_E_TOO_LARGE));
+    }
+    if (!quoring_controller_reason().error || board->node || board->must_restart) return;
     char cause[256];
     quoring_controller_waits_for(cause, sizeof cause);
     qrig_report_stop(board, "does not start", cause);
@@ -211,30 +252,31 @@ static void open_controller(board_t *board)
     };
     check_names(board->rig);
     install_pins(board->rig);
-    if (qctl_board()) qrig_fail(board->rig, "`boot` must not call quoring_controller_open(), because the simulator does.");
-    quoring_add_command_fifo(add_command_filter);
+    if (qctl.binding.program.board) qrig_fail(board->rig, "`boot` must not call quoring_controller_open(), because the simulator does.");
     quoring_controller_open_with(start, &firmware.board, &board->config, control);
 }
 
 static bool has_active_output(void)
 {
-    for (const quoring_output_t *output = qctl.outputs; output; output = output->own.next) {
-        if (qctl_has_data(output, output->size)) return true;
+    EACH_OUTPUT(output) {
+        for (uint8_t at = 0; at < output->size; at++) {
+            if (output->data[at]) return true;
+        }
     }
     return false;
 }
 
 static void trace_reason(board_t *board, quoring_reason_t before)
 {
-    if (!board->rig->trace || (qctl.binding.reason.kind == before.kind && qctl.binding.reason.id == before.id)) return;
+    if (!board->rig->trace || (quoring_controller_reason().kind == before.kind && quoring_controller_reason().id == before.id)) return;
     char cause[256] = "it is fit";
-    if (qctl.binding.reason.kind) quoring_controller_waits_for(cause, sizeof cause);
+    if (quoring_controller_reason().kind) quoring_controller_waits_for(cause, sizeof cause);
     qrig_trace(board->rig, "board %u says: %s", board->id, cause);
 }
 
 static void run_cycle(board_t *board)
 {
-    quoring_reason_t before = qctl.binding.reason;
+    quoring_reason_t before = quoring_controller_reason();
     board->control_begin = NEVER;
     empty_fifo();
     uint64_t next_clock = quoring_controller_step();
@@ -242,10 +284,8 @@ static void run_cycle(board_t *board)
     board->node = quoring_controller_node();
     if (!qrig_inspect(board)) return;
     check_cycle(board);
-    uint64_t output_end = board->node && has_active_output() ? qrig_lease_end(board) : 0;
-    for (const quoring_pin_t *pin = &qctl.pin; pin; pin = pin->own.next) {
-        output_end = later(output_end, firmware.pins[pin->own.number].load_end_us);
-    }
+    uint64_t output_end = board->node && has_active_output() ? quoring_drive_end(board->node) : 0;
+    for (unsigned number = 0; number <= ADDED_PINS; number++) output_end = later(output_end, firmware.pins[number].load_end_us);
     qrig_end_turn(board, output_end, next_clock);
 }
 
@@ -264,7 +304,6 @@ quoring_rig_t *quoring_rig_new_controllers(const quoring_rig_config_t *config, v
     rig->hear_in_stall = hear_in_stall;
     QUORING_RIG_VARIABLE(rig, qctl);
     QUORING_RIG_VARIABLE(rig, qctl_queue);
-    QUORING_RIG_VARIABLE(rig, qctl_service);
     QUORING_RIG_VARIABLE(rig, firmware);
     return rig;
 }
@@ -277,8 +316,8 @@ uint8_t quoring_rig_pin_driver(quoring_rig_t *rig, const struct quoring_pin *pin
     EACH_BOARD(board, rig) {
         if (!board->is_on) continue;
         qrig_enter(board);
-        if (pin && !pin->own.number) continue;
-        if (qrig_clock_at(board, rig->now) < firmware.pins[pin ? pin->own.number : 0].end_us) driver = board->id;
+        if (pin && !number_of(pin)) continue;
+        if (qrig_clock_at(board, rig->now) < firmware.pins[number_of(pin)].end_us) driver = board->id;
     }
     qrig_enter(entered);
     return driver;

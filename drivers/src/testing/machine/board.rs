@@ -10,7 +10,7 @@ use super::peripherals::{Peripherals, WithdrawingPort};
 use super::port::ChipPort;
 use crate::clock::OnBoard;
 use crate::controller::{Board, Button, FlashTiming, IdMask};
-use crate::engine::controller::FrameAddress;
+use crate::parts::controller::FrameAddress;
 use crate::testing::can_bus::BusController;
 use crate::transport::can::{CanConfig, CanFrame, Id, NotSent, SharedPort, raw_id};
 use crate::{Duration, Instant};

@@ -18,7 +18,7 @@ use super::incidents::Incidents;
 use super::ledger::Ledger;
 use super::senders::ProductSenders;
 use crate::controller::{Button, FlashTiming, Input, PINS, Report, Settings, SetupError};
-use crate::engine::controller::{BOARDS, ServiceFrame};
+use crate::parts::controller::{BOARDS, MaintenanceFrame};
 use crate::status::Health;
 use crate::testing::{Executor, Random, VirtualClock};
 use crate::transport::can::{CanFrame, raw_id};
@@ -160,7 +160,7 @@ impl Cabinet {
         if firmware.outputs.contains(&(bus, frame.id())) {
             self.actuators.borrow().check_output(board, id);
         }
-        if let Some(ServiceFrame::Health(health)) = ServiceFrame::decode(firmware.health_id, id, frame.data()) {
+        if let Some(MaintenanceFrame::Health(health)) = MaintenanceFrame::decode(firmware.health_id, id, frame.data()) {
             self.slots[board].health.set(Some(health));
         }
     }

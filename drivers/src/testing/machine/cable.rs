@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use crate::engine::controller::{BOARDS, FrameAddress};
+use crate::parts::controller::{BOARDS, FrameAddress};
 use crate::testing::Executor;
 use crate::testing::can_bus::{Bus, BusController, BusPort, Format};
 use crate::transport::can::{CanConfig, CanFrame, Id};

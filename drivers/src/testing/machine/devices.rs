@@ -10,7 +10,7 @@ use super::cable::bus_id;
 use super::sensors::{SensorBehavior, SensorKey};
 use super::{Machine, SentFrame};
 use crate::controller::{EXTENDED, Input, Output, PINS, Pin};
-use crate::engine::controller::{FrameAddress, ServiceFrame, ServiceReason};
+use crate::parts::controller::{BoardReason, FrameAddress, MaintenanceFrame};
 use crate::status::Health;
 use crate::{Clock, Duration, Instant};
 
@@ -146,8 +146,9 @@ impl<S> Machine<S> {
     fn show(&self, frame: &SentFrame) {
         let health_id = self.slot(frame.board).firmware.borrow().health_id;
         if let Some(
-            ServiceFrame::Reason(_, ServiceReason::Error(_)) | ServiceFrame::Health(Health { role: Role::Halted, .. }),
-        ) = ServiceFrame::decode(health_id, frame.id(), frame.data())
+            MaintenanceFrame::Reason(_, BoardReason::Error(_))
+            | MaintenanceFrame::Health(Health { role: Role::Halted, .. }),
+        ) = MaintenanceFrame::decode(health_id, frame.id(), frame.data())
         {
             self.cabinet.incidents.borrow_mut().acknowledge_stop(frame.board);
         }

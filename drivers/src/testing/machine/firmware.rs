@@ -21,7 +21,7 @@ use super::witness;
 use crate::controller::{
     Controller, Cycle, Handle, LongFrameMemory, Memory, PINS, Reason, Report, SecondBusMemory, Settings, SetupError,
 };
-use crate::engine::controller::BOARDS;
+use crate::parts::controller::BOARDS;
 use crate::plain::RequestError;
 use crate::typed::TypedState;
 use crate::{Duration, Instant};
@@ -78,7 +78,7 @@ impl BoardFirmware {
             outputs: outputs.filter_map(|address| Some((address.bus.into(), address.can_id()?))).collect(),
             releases: std::array::from_fn(|number| {
                 let pin = settings.pins.iter().find(|pin| usize::from(pin.number) == number);
-                pin.map_or(settings.release, |pin| pin.facts(settings.release).release)
+                pin.map_or(settings.release, |pin| pin.release_or(settings.release))
             }),
             health_id: settings.health_id,
             snapshot_pages: settings.snapshot_pages,

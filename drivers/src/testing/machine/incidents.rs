@@ -53,7 +53,9 @@ impl IncidentCause {
             Reason::Flash | Reason::Setup(_) | Reason::Start(_) | Reason::Halted(_) | Reason::Witness(_) => {
                 Some(Self::Stop(reason))
             }
-            Reason::UnlistedPin(_) | Reason::UnlistedTimer | Reason::OutputKind(_) => Some(Self::Misuse(reason)),
+            Reason::UnlistedPin(_) | Reason::UnlistedTimer | Reason::OutputKind(_) | Reason::OversizedCommand(_) => {
+                Some(Self::Misuse(reason))
+            }
             _ => None,
         });
         let warning = match report.warning {

@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use super::cable::BusId;
 use crate::Duration;
-use crate::controller::Page;
+use crate::controller::inputs::Page;
 use crate::testing::Executor;
 use crate::testing::can_bus::Bus;
 use crate::transport::can::CanFrame;

@@ -26,12 +26,12 @@ const HEALTH_LASTS: Micros = 6_000_000;
 
 #[derive(Default)]
 pub(crate) struct Fitness {
-    pub(crate) nodes: PerNode<BoardFitness>,
+    pub(crate) nodes: PerNode<BoardHealth>,
     were_all_unfit: bool,
 }
 
 #[derive(Clone, Copy, Default)]
-pub(crate) struct BoardFitness {
+pub(crate) struct BoardHealth {
     /// Its last health frame, and when it has come.
     pub(crate) health: Option<(Health, Micros)>,
     /// The reason that it has given last.
@@ -135,7 +135,7 @@ impl Fitness {
         let since = *self.nodes[node].unfit_since.get_or_insert(journal.now);
         self.nodes[node].last_unfit = Some(Sighting { reason, since, last: journal.now });
         let boards = Vec::from_iter(self.nodes.0.iter().filter(|board| board.health(journal).is_some()));
-        let (unfit, fit): (Vec<&BoardFitness>, Vec<_>) = boards.iter().partition(|board| board.unfit_since.is_some());
+        let (unfit, fit): (Vec<&BoardHealth>, Vec<_>) = boards.iter().partition(|board| board.unfit_since.is_some());
         let reason = reason.filter(|_| unfit.iter().all(|board| board.reason(journal) == reason));
         // A short fault of all boards may lie between two frames of one.
         self.were_all_unfit |= fit.is_empty() && unfit.len() > 1;
@@ -158,7 +158,7 @@ impl Fitness {
     }
 }
 
-impl BoardFitness {
+impl BoardHealth {
     /// Returns its last health frame and the time of that, unless it is old.
     pub(crate) fn health(&self, journal: &Journal) -> Option<(Health, Micros)> {
         self.health.filter(|(_, time)| journal.now < time + HEALTH_LASTS || !journal.has_passed(NORMAL, *time))

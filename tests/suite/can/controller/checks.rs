@@ -1,5 +1,6 @@
 //! The machine's own checks find injected bugs.
 
+mod command_size;
 mod incidents;
 mod state_size;
 

@@ -4,21 +4,24 @@ use std::collections::BTreeSet;
 use std::mem::offset_of;
 use std::process::Command;
 
-use quoring::parts::controller::{CycleWarning, InputHistory, PinState, ServiceInbox};
+use quoring::parts::controller::{CommandQueue, CycleWarning};
 use quoring::status::{Cause, Diagnosis, Trouble};
 use quoring::transport::redundant::LinkStatus;
 
 use crate::additions::digests::{NO_DIGESTS, RawDigests};
-use crate::additions::time::TimerState;
 use crate::additions::versions::RawVersions;
 use crate::application::RawEntry;
 use crate::code::Code;
 use crate::config::{OneLink, RawAdditions, RawConfig};
-use crate::controller::service::MEMORY;
-use crate::controller::{RawBinding, RawReason};
+use crate::controller::timers::TimerState;
+use crate::controller::{RawProgram, RawReason, Tables};
 use crate::counters::RawCounter;
-use crate::ffi::binding::{RawBoard, RawCalls, RawFrame, RawInput, RawOutput, RawPin, RawQueue, RawQueued};
+use crate::ffi::binding::{RawBinding, RawBoard, RawQueue};
 use crate::ffi::config::Addition;
+use crate::ffi::slots::{
+    COMMAND, LIVE, MONITORED, RawCommand, RawFrame, RawInputResults, RawInputSlot, RawMatch, RawOutputSlot, RawPin,
+    RawTimer, offset_after_data,
+};
 use crate::ffi::{
     CrcFunction, EXTENDED, FD, NO_READ_BACK, RawApp, RawCan, RawCanFrame, RawFlash, RawHooks, RawLink, RawRs485,
     RawTime,
@@ -120,38 +123,71 @@ fn conditions_of_additions() -> Vec<String> {
 
 fn conditions_of_controller() -> Vec<String> {
     let mut all = vec![
-        format!("sizeof(quoring_binding_service_t) == {MEMORY}"),
-        format!("sizeof(quoring_binding_inbox_t) >= {}", size_of::<ServiceInbox>()),
-        format!("sizeof(quoring_input_history_t) >= {}", size_of::<InputHistory>()),
-        format!("sizeof(quoring_pin_state_t) >= {}", size_of::<PinState>()),
-        format!("sizeof(quoring_timer_state_t) >= {}", size_of::<TimerState>()),
+        format!("QUORING_SLOT_MONITORED == {MONITORED} && QUORING_SLOT_LIVE == {LIVE}"),
+        format!("QUORING_SLOT_COMMAND == {COMMAND}"),
+        format!("QUORING_QUEUED_HEADER == {}", CommandQueue::row_size(0)),
     ];
     layout!(all, RawFlashTiming, quoring_flash_timing_t: write_us, erase_us, erases_in_background);
     layout!(all, RawReason, quoring_reason_t: id, error, kind, bus, cause);
     layout!(all, CycleWarning, quoring_warning_t: id, value, kind, bus);
-    layout!(all, RawBinding, quoring_binding_t: calls, board, config, declared_margin_us, tend_bus, node,
-        ignored_reads, port_margin_us, port_end_us, reason, warning, pressed, hides_lease, memory);
-    layout!(all, RawFrame, quoring_binding_frame_t: id, size, flags, bus);
-    layout!(all, RawInput, quoring_binding_input_t: frame, timeout_us, last_size, has_frame, is_monitored,
-        has_overflowed, is_live, history, age_us, is_missing);
-    layout!(all, RawOutput, quoring_binding_output_t: frame, period_us, min_interval_us, has_changed, has_data, data,
-        due_us);
-    layout!(all, RawPin, quoring_binding_pin_t: drive_until, release_us, min_off_us, state);
-    layout!(all, RawQueued, quoring_binding_queued_t: frame, within_us, age_us, queued, capacity, has_filter, is_repeat,
-        command);
-    layout!(all, RawCalls, quoring_binding_calls_t: start, control, next_input, next_output, next_pin, note_sent);
-    layout!(all, RawQueue, quoring_binding_queue_t: next_input, stamp, peek, pop);
+    layout!(all, RawBinding<Tables, RawProgram>, quoring_binding_t: tables, program);
+    layout!(all, Tables, quoring_tables_t: inputs, command_inputs, outputs, pins, timers, commands, queue,
+        queue_code = parts, health_id, service_flags, data_bytes, omits_service, is_open, inbox, service = maintenance);
+    layout!(all, RawProgram, quoring_program_t: start, control, board, config, margin_us, port_margin_us, flash_timing,
+        tend_bus, node, reason, warning, pressed, memory);
+    layout!(all, RawQueue, quoring_queue_t: rows, capacity, is_repeat, add_filter, on_overrun, counters, has_filters);
+    layout!(all, RawInputSlot, quoring_input_slot_t: next, r#match = matching, kind, mailbox, state);
+    layout!(all, RawOutputSlot, quoring_output_slot_t: next, change = min_interval_us, kind, state);
+    layout!(all, RawMatch, quoring_match_t: id_mask, position, mask, value, received_id, own = input);
+    layout!(all, RawPin, quoring_pin_t: drive_until, release_us, min_off_us, own);
+    layout!(all, RawTimer<TimerState>, quoring_timer_t: deadline, end_us, own);
+    layout!(all, RawCommand, quoring_command_t: within_us, has_ended, result, response, response_size, own = next);
     layout!(all, RawBoard, quoring_board_t: memory, memory_size, send_until, drive_until, release_us, feed_watchdog,
         is_begin_pressed, is_erase_pressed, reset);
+    all
+}
+
+/// Returns the conditions for the structures whose layout depends on `QUORING_DATA_BYTES`.
+fn conditions_of_frames(width: usize) -> Vec<String> {
+    let mut all = Vec::new();
+    let mut place = |c: &str, field: &str, offset: usize| all.push(format!("offsetof({c}, {field}) == {offset}"));
+    let [input, command, output] = ["quoring_input_t", "quoring_command_input_t", "quoring_output_t"];
+    for (c, time) in [(input, "timeout_us"), (command, "within_us"), (output, "period_us")] {
+        place(c, "size", offset_of!(RawFrame, size));
+        place(c, "flags", offset_of!(RawFrame, flags));
+        place(c, "bus", offset_of!(RawFrame, bus));
+        place(c, time, offset_of!(RawFrame, time_us));
+    }
+    let results = offset_after_data::<RawInputResults>(width);
+    place(input, "data", size_of::<RawFrame>());
+    place(input, "age_us", results + offset_of!(RawInputResults, age_us));
+    place(input, "count", results + offset_of!(RawInputResults, count));
+    place(input, "is_missing", results + offset_of!(RawInputResults, is_missing));
+    place(input, "own.slot", results + offset_of!(RawInputResults, slot));
+    place(input, "own.received", results + size_of::<RawInputResults>());
+    place(command, "tag", offset_of!(RawFrame, tag));
+    place(command, "own", offset_after_data::<RawInputSlot>(0));
+    place(output, "data", size_of::<RawFrame>());
+    place(output, "own.slot", offset_after_data::<RawOutputSlot>(width));
+    place(output, "own.last", offset_after_data::<RawOutputSlot>(width) + size_of::<RawOutputSlot>());
     all
 }
 
 #[test]
 #[cfg_attr(miri, ignore = "runs a compiler")]
 fn the_header_compiles_as_c_and_cpp_and_has_the_same_numbers() {
-    let mut source = format!("{HEADERS}#include \"quoring_serial.h\"\n#include \"quoring_controller.h\"\n");
+    [1, 8, 12, 64].into_iter().for_each(compile_header);
+}
+
+fn compile_header(data_bytes: usize) {
+    let mut source = format!(
+        "#define QUORING_DATA_BYTES {data_bytes}\n{HEADERS}#include \"quoring_serial.h\"\n#include \"quoring_controller.h\"\n"
+    );
     for (number, condition) in
-        [conditions(), conditions_of_additions(), conditions_of_controller()].concat().iter().enumerate()
+        [conditions(), conditions_of_additions(), conditions_of_controller(), conditions_of_frames(data_bytes)]
+            .concat()
+            .iter()
+            .enumerate()
     {
         source += &format!("typedef char holds_{number}[{condition} ? 1 : -1];\n");
     }

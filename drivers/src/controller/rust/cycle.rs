@@ -1,0 +1,361 @@
+//! The product's view of one control cycle.
+
+use core::cell::Cell;
+use core::fmt;
+
+#[cfg(feature = "time")]
+use quoring_core::Timestamp;
+use quoring_core::{Duration, Instant, Refused, Status};
+
+use super::commands::Submissions;
+use super::frame_data::DataRows;
+use super::{CLASSIC_DATA, EXTENDED, Input, Output, Pin, Reason};
+#[cfg(feature = "time")]
+use crate::parts::controller::Timers;
+use crate::parts::controller::{
+    CycleSettings, FrameAddress, InputState, Mailbox, MissingInputUse, OutgoingFrame, OutputSlot, OutputState,
+    PinState, SubmitRight,
+};
+use crate::plain::Request;
+use crate::typed::{Error, Replica, TypedState};
+
+/// Submits a command to the node, with its expiry time.
+type Submit<'c, C> = &'c mut dyn FnMut(&C, Duration) -> Result<Request, Error>;
+
+/// Queues a frame until a time, and returns whether there was space; `None` if it is invalid.
+type SendFrame<'c> = &'c mut dyn FnMut(&OutgoingFrame<'_>, Instant) -> Option<bool>;
+
+/// One control cycle of a product with the state `S`: read the inputs, and set the outputs.
+///
+/// Your function is called on every board whose node has started, even after a halt, at least every
+/// 20 ms. It must not block. The outputs take effect only on the active board. **Set them in every
+/// cycle:** otherwise the pins go off and the frames stop.
+pub struct Cycle<'c, S: TypedState> {
+    pub(super) state: &'c S,
+    pub(super) now: Instant,
+    pub(super) status: Status,
+    pub(super) holds_lease: bool,
+    pub(super) lease_end: Instant,
+    pub(super) submit_right: SubmitRight,
+    #[cfg(feature = "time")]
+    pub(super) deadline: Instant,
+    #[cfg(feature = "time")]
+    pub(super) timers: &'c Timers<'c>,
+    #[cfg(feature = "time")]
+    pub(super) time: Option<Timestamp>,
+    pub(super) inputs: &'c [(Input, Mailbox)],
+    pub(super) input_states: &'c [InputState],
+    pub(super) input_data: &'c DataRows<'c>,
+    pub(super) outputs: &'c [Output],
+    pub(super) output_states: &'c mut [OutputState],
+    pub(super) output_data: DataRows<'c>,
+    pub(super) submissions: &'c mut Submissions<S::Command>,
+    pub(super) settings: &'c CycleSettings,
+    pub(super) default_expiry: Duration,
+    pub(super) submit: Submit<'c, S::Command>,
+    pub(super) send: SendFrame<'c>,
+    pub(super) pins: &'c [Pin],
+    pub(super) pin_states: &'c mut [PinState],
+    /// Why the product has failed in this cycle. Reading an input can set it.
+    pub(super) failure: Cell<Option<Reason>>,
+}
+
+impl<'c, S: TypedState> Cycle<'c, S> {
+    /// Returns the replicated state. On a standby board, it may be stale.
+    pub const fn state(&self) -> &'c S {
+        self.state
+    }
+
+    /// Returns whether this is the active board. At most one board is.
+    ///
+    /// If a pin has gone off because the lease was late, this is `false` in at least one cycle
+    /// before the pin can go on again.
+    pub fn is_active(&self) -> bool {
+        self.holds_lease && self.failure.get().is_none() && !self.submissions.has_oversized()
+    }
+
+    /// Returns the time of this board's clock.
+    pub const fn now(&self) -> Instant {
+        self.now
+    }
+
+    /// Returns the cluster time, which is that of the state's timestamps; `None` until it has
+    /// started. Use it to show a remaining time, but not to end an output: it pauses while all
+    /// boards are off. It is an estimate, which can step back a little when the leader changes.
+    #[cfg(feature = "time")]
+    pub const fn time(&self) -> Option<Timestamp> {
+        self.time
+    }
+
+    /// Returns the state's [`next_deadline`](TypedState::next_deadline) on this board's clock. Use
+    /// it to switch an output off in time even if the other boards have failed.
+    ///
+    /// The interval starts when its command is committed, and [can end early](crate::guide::time)
+    /// by about a tenth of the election timeout. The result is in the past if there is no deadline,
+    /// or if this board has restarted since it was set, as it does in a rescue.
+    ///
+    /// **With several deadlines, use [`deadline_of`](Self::deadline_of)**, because the next one may
+    /// be that of another output. An old deadline that becomes the next one keeps its original end
+    /// only if the state stores it as a [`Timestamp`], has fewer future timestamps than `SLOTS` of
+    /// the [`Memory`](super::Memory), and keeps its [`TYPE_CHECKS`](TypedState::TYPE_CHECKS).
+    ///
+    /// Call it in each cycle, also on a standby. From the first call on, a board whose timer is
+    /// unknown yields to a board whose timer runs.
+    #[cfg(feature = "time")]
+    pub const fn deadline(&self) -> Instant {
+        if self.timers.is_listed() {
+            self.fail(Reason::UnlistedTimer);
+        }
+        self.timers.note_use();
+        self.deadline
+    }
+
+    /// Like [`deadline`](Self::deadline), for one of several deadlines of the state.
+    /// [`Settings::with_timers`](super::Settings::with_timers) must list it.
+    #[cfg(feature = "time")]
+    pub fn deadline_of(&self, deadline: Option<Timestamp>) -> Instant {
+        let end = deadline.map_or(Some(Instant(0)), |it| self.timers.listed_end_of(it));
+        if end.is_none() {
+            self.fail(Reason::UnlistedTimer);
+        }
+        end.unwrap_or_default()
+    }
+
+    /// Returns the first 8 of an input's [`bytes`](Self::bytes), padded with zeros.
+    pub fn data(&self, input: Input) -> [u8; 8] {
+        let mut data = [0; CLASSIC_DATA];
+        crate::plain::copy(self.bytes(input), &mut data);
+        data
+    }
+
+    /// Returns the data of an input's last frame, with the input's size. It is all zeros before the
+    /// first frame.
+    pub fn bytes(&self, input: Input) -> &'c [u8] {
+        if let Some(state) = self.input_state(input) {
+            state.note_use(&input, |used| MissingInputUse { has_read: true, ..used });
+        }
+        match self.row(input) {
+            Some(row) => self.input_data.row(row, input.size),
+            // The board is unhealthy now, but the product must not panic on an index.
+            None => [0; super::FD_DATA].get(..input.size.into()).unwrap_or_default(),
+        }
+    }
+
+    /// Returns whether an input has never arrived, or its timeout has passed.
+    pub fn is_missing(&self, input: Input) -> bool {
+        self.age(input).is_none() || self.input_state(input).is_some_and(InputState::is_missing)
+    }
+
+    /// Returns the age of an input's last frame, overestimated by up to one cycle.
+    pub fn age(&self, input: Input) -> Option<Duration> {
+        let state = self.input_state(input)?;
+        state.note_use(&input, |used| MissingInputUse { has_asked: true, ..used });
+        state.age()
+    }
+
+    /// Returns the identifier of an input's last frame, which can vary [with a
+    /// mask](Input::with_mask); `None` before the first frame. An extended identifier up to 0x7FF
+    /// includes [`EXTENDED`], so a reply to it has the same format.
+    pub fn id(&self, input: Input) -> Option<u32> {
+        let id = self.input_state(input).filter(|state| state.age().is_some())?.id();
+        Some(if FrameAddress::of(id).is_extended == input.address.is_extended { id } else { EXTENDED | id })
+    }
+
+    /// Returns how many frames of an input have arrived since the last cycle.
+    pub fn count(&self, input: Input) -> u32 {
+        self.input_state(input).map_or(0, InputState::count)
+    }
+
+    /// Sets the data of an output. Its length must match the output's size.
+    pub fn set(&mut self, output: Output, data: &[u8]) {
+        let Some(row) = self.output_row(output, data.len(), output.is_repeated()) else { return };
+        let Some(state) = self.output_states.get_mut(row) else { return };
+        OutputSlot { output, state, data: self.output_data.row_mut(row) }.set(data);
+    }
+
+    /// Returns the data of the last frame of a [live](Output::live) output, from this board or
+    /// another one; `None` if there was none since this board's start. `N` is the output's size.
+    pub fn last_sent<const N: usize>(&self, output: Output) -> Option<[u8; N]> {
+        let input = output.live_input();
+        self.output_row(output, N, input.is_some())?;
+        self.age(input?)?;
+        self.bytes(input?).try_into().ok()
+    }
+
+    /// Sends one frame of an [`Output::once`], if this board is active. Returns whether the CAN
+    /// controller accepted it. Like any output, it is withdrawn if it cannot arrive within the
+    /// lease, so send it again if the device does not confirm it. Each call sends a frame, and a
+    /// cycle can be shorter than a millisecond, so wait between two tries.
+    pub fn send_once(&mut self, output: Output, data: &[u8]) -> bool {
+        let frame = OutgoingFrame { address: output.address, is_fd: false, data };
+        self.output_row(output, data.len(), !output.is_repeated()).is_some()
+            && self.is_active()
+            && (self.send)(&frame, self.lease_end) == Some(true)
+    }
+
+    /// Keeps a pin on, as far as its [minimum off time](Pin::with_min_off) allows.
+    pub fn drive(&mut self, pin: Pin) {
+        self.drive_until(pin, Instant(u64::MAX));
+    }
+
+    /// Keeps a pin on, so that its load is off at `end`: a hardware timer switches the pin off
+    /// [the release time](Pin::with_release) earlier.
+    pub fn drive_until(&mut self, pin: Pin, end: Instant) {
+        if let Some(state) = self.pin_row(pin).and_then(|row| self.pin_states.get_mut(row)) {
+            state.request(end);
+        }
+    }
+
+    /// Returns whether this board's pin is on at the start of this call, as for counting run hours.
+    pub fn is_on(&self, pin: Pin) -> bool {
+        self.pin_row(pin).and_then(|row| self.pin_states.get(row)).is_some_and(|state| state.is_on(self.now))
+    }
+
+    /// Like [`drive`](Self::drive), for the only pin, or the first one of the settings.
+    pub const fn drive_pin(&mut self) {
+        self.drive_pin_until(Instant(u64::MAX));
+    }
+
+    /// Like [`drive_until`](Self::drive_until), for the only pin, or the first one of the settings.
+    pub const fn drive_pin_until(&mut self, end: Instant) {
+        if let Some(state) = self.pin_states.first_mut() {
+            state.request(end);
+        }
+    }
+
+    /// Reports that one of your own checks has failed. The board is unhealthy until a cycle passes
+    /// without this call, and another board takes over.
+    pub fn unfit(&mut self) {
+        self.fail(Reason::OwnCheck);
+    }
+
+    /// Submits a command, unless one of the same enum variant, or four others, are still in flight.
+    /// Returns whether it was submitted. You can call it in each cycle while the state is not what
+    /// you want.
+    ///
+    /// A standby that misses a required input must have no effect on the output. So once your
+    /// function has used that input there, its commands expire at once. A leader can still record
+    /// the fault. But if it has been elected without the input, it must not read the stale data
+    /// without asking [`is_missing`](Self::is_missing) for that input.
+    ///
+    /// The command expires unless a leader accepts it within an election timeout, or 200 ms if that
+    /// is longer. **A failover can outlast that**, so keep submitting until the state shows the
+    /// effect. For an event that a device sends only once, such as a key press or an alarm, use a
+    /// [`CommandInput`](super::CommandInput) instead.
+    ///
+    /// A command that is [too large](super::Settings) makes the board unhealthy until its next
+    /// reset, so that no output stays on for lack of it.
+    ///
+    /// All boards run your function, so submit a step such as "add 1" only while
+    /// [active](Self::is_active).
+    pub fn submit(&mut self, command: S::Command) -> bool {
+        self.submit_within(command, self.default_expiry)
+    }
+
+    /// Like [`submit`](Self::submit), with a custom expiry time.
+    pub fn submit_within(&mut self, command: S::Command, time: Duration) -> bool {
+        let may_submit = self.input_states.iter().all(|state| self.submit_right.allows(state.missing_use()));
+        let submit = || if may_submit { (self.submit)(&command, time) } else { Err(Error::Refused(Refused::Expired)) };
+        self.submissions.submit(&command, submit)
+    }
+
+    /// Returns the reply or the error, if a submitted command of this variant has completed in this
+    /// cycle. Check it before you submit the next one.
+    pub fn result(&self, command: &S::Command) -> Option<Result<S::Reply, Error>> {
+        Some(self.submissions.result(command)?.and_then(|response| Replica::<S, 0>::decode_reply(&response)))
+    }
+
+    /// Sends a frame of up to 8 bytes, or 64 on a CAN FD bus, from any board, even an unhealthy
+    /// one. Returns whether the CAN controller accepted it. If it is still queued after `within`,
+    /// all queued frames are withdrawn, so allow for a busy bus.
+    ///
+    /// The frame ignores the lease, so for an actuator use [`send_once`](Self::send_once). For 29
+    /// bits, an identifier up to 0x7FF needs [`EXTENDED`].
+    ///
+    /// Give each board its own identifier. This sends a status twice a second:
+    ///
+    /// ```
+    /// # use quoring::{Duration, Instant, controller::Cycle, typed::TypedState};
+    /// fn send_status<S: TypedState>(cycle: &mut Cycle<S>, due: &mut Instant) {
+    ///     let (id, period) = (0x310 + u32::from(cycle.board()), Duration::from_millis(500));
+    ///     if cycle.now() >= *due && cycle.send(id, &[cycle.is_active().into()], period) {
+    ///         *due = cycle.now() + period;
+    ///     }
+    /// }
+    /// ```
+    pub fn send(&mut self, id: u32, data: &[u8], within: Duration) -> bool {
+        self.send_to(FrameAddress::of(id), data, within)
+    }
+
+    /// Like [`send`](Self::send), on [the second bus](super::Settings::with_second_bus).
+    pub fn send_on_second_bus(&mut self, id: u32, data: &[u8], within: Duration) -> bool {
+        self.send_to(FrameAddress { bus: 1, ..FrameAddress::of(id) }, data, within)
+    }
+
+    /// Returns the id of this board, from 0.
+    pub const fn board(&self) -> u8 {
+        self.status.id.get()
+    }
+
+    /// Returns the status of the node, such as its role.
+    pub const fn status(&self) -> &Status {
+        &self.status
+    }
+
+    fn send_to(&mut self, address: FrameAddress, data: &[u8], within: Duration) -> bool {
+        // The number of an extended output must not go out as a standard frame either.
+        let is_output =
+            |it: &Output| it.address == address || it.address == FrameAddress { is_extended: true, ..address };
+        let is_free = !self.settings.reserved.contains(address) && !self.outputs.iter().any(is_output);
+        let end = self.now + within + self.settings.margin;
+        let sent = is_free.then(|| (self.send)(&OutgoingFrame { address, is_fd: false, data }, end)).flatten();
+        if sent.is_none() {
+            self.fail(Reason::InvalidFrame(address.id));
+        }
+        sent == Some(true)
+    }
+
+    fn input_state(&self, input: Input) -> Option<&InputState> {
+        self.input_states.get(self.row(input)?)
+    }
+
+    fn row(&self, input: Input) -> Option<usize> {
+        let row = self.inputs.iter().position(|(listed, _)| *listed == input);
+        if row.is_none() {
+            self.fail(Reason::Unlisted(input.address.id));
+        }
+        row
+    }
+
+    /// Returns the row of an output, if its size is `size` and its kind `suits` the call.
+    fn output_row(&self, output: Output, size: usize, suits: bool) -> Option<usize> {
+        let reason = match self.outputs.iter().position(|listed| *listed == output) {
+            None => Reason::Unlisted,
+            Some(_) if !suits => Reason::OutputKind,
+            Some(_) if size != output.size.into() => Reason::OutputSize,
+            row => return row,
+        };
+        self.fail(reason(output.address.id));
+        None
+    }
+
+    fn pin_row(&self, pin: Pin) -> Option<usize> {
+        let row = self.pins.iter().position(|listed| *listed == pin);
+        if row.is_none() {
+            self.fail(Reason::UnlistedPin(pin.number));
+        }
+        row
+    }
+
+    const fn fail(&self, reason: Reason) {
+        if self.failure.get().is_none() {
+            _ = self.failure.replace(Some(reason));
+        }
+    }
+}
+
+impl<S: TypedState> fmt::Debug for Cycle<'_, S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Cycle").field("now", &self.now).field("is_active", &self.is_active()).finish_non_exhaustive()
+    }
+}
