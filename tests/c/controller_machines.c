@@ -85,7 +85,7 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
     boots++;
     configs[id] = config;
     config->cluster = product.cluster;
-    config->election_timeout_us = product.timeout_us;
+    config->election_timeout_us = product.has_witness ? SECOND : product.timeout_us;
     config->frame = 128;
     config->lease_drift_ppm = 200;
     config->app = (quoring_app_t){.context = &ram.speed, .apply = apply, .state = &ram.speed, .state_size = sizeof ram.speed};
@@ -294,7 +294,7 @@ static void the_last_board_rescues(product_t tested)
 /* This is a known limit. The spares get entries if they come while the last board still leads. */
 static void spares_with_a_part_of_the_old_log_join_after_erase(void)
 {
-    commission((product_t){.cluster = 5}, 2);
+    commission((product_t){.cluster = 5, .timeout_us = SECOND}, 2);
     uint8_t last = quoring_rig_driver(rig);
     for (uint8_t turn = 1; turn < 3; turn++) quoring_rig_replace(rig, (last + turn) % 3);
     RUN(20);
@@ -473,7 +473,7 @@ static void each_mistake_is_named(void)
     SAYS(failure_of(WRONG_JUMPER), "`boot` has changed `id` of board 1 to 2");
     SAYS(failure_of(CLEARS_CONFIG), "`boot` has changed `id` of board 1 to 0");
     SAYS(failure_of(FEWER_NODES), "`boot` has set `nodes` to 2, but the simulator has 3");
-    SAYS(failure_of(NO_PERIOD), "board 0 does not start: an output needs `period_us`");
+    SAYS(failure_of(NO_PERIOD), "board 0 does not start: the output 0x202 on the second bus needs `period_us`");
     SAYS(failure_of(UNNAMED_INPUT), "all boards share an input");
     SAYS(failure_of(UNNAMED_COMMAND), "all boards share a command");
     SAYS(failure_of(SMALL_LOG), quoring_text(QUORING_E_LOG_SPACE));

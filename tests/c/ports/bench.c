@@ -449,6 +449,7 @@ static void run_controller(void)
     quoring_can_t can = {.first_id = FIRST_ID, .bit_rate = BIT_RATE};
     config = configure(0);
     config.cluster = 0;
+    config.election_timeout_us = SECOND;
     *port->is_shorted = true;
     assert(port->open_pages(&config, PAGES) == QUORING_OK);
     assert(port->open_can(&can, quoring_controller_hear) == QUORING_OK);

@@ -123,6 +123,7 @@ static quoring_config_t *new_board(uint8_t id)
     __builtin_memset(board->flash, 0xFF, sizeof board->flash);
     board->config = (quoring_config_t){
         .size = sizeof board->config, .cluster = 7, .nodes = NODES, .id = id, .frame = MESSAGE_BYTES, .lease_drift_ppm = 200,
+        .election_timeout_us = SECOND,
         .now_us = read_clock,
         .flash = {.context = board, .page_size = PAGE, .word_size = 4, .log_pages = LOG_PAGES, .snapshot_pages = 1,
                   .read = read_flash, .write = write_flash, .erase = erase_flash},
