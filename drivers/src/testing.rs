@@ -61,6 +61,9 @@ pub use check_transport::check_transport;
 pub use cluster::{Cluster, TestNode, TestPlatform};
 pub use executor::{Client, Executor, VirtualClock};
 #[cfg(feature = "controller")]
+#[doc(hidden)]
+pub use machine::{BoardObserver, NodeView, UsedBoard};
+#[cfg(feature = "controller")]
 pub use machine::{Machine, SentFrame};
 #[doc(hidden)]
 pub use random::Random;

@@ -18,6 +18,7 @@ mod mistakes;
 mod outputs;
 mod pins;
 mod products;
+mod repairs;
 mod search;
 mod second_bus;
 mod service;
@@ -25,6 +26,8 @@ mod timeouts;
 mod timers;
 mod updates;
 mod witness;
+
+use std::ops::Range;
 
 use quoring::controller::{
     Button, CanConfig, CommandInput, Cycle, FlashTiming, Input, Output, Pin, Reason, Settings, Warning,
@@ -210,4 +213,11 @@ fn assert_stays(machine: &Machine<Pump>, time: Duration, mut condition: impl FnM
     let end = machine.now() + time;
     machine.run_until(|| !condition() || machine.now() >= end);
     assert!(condition(), "it has ended {:?} early:\n{machine}", end - machine.now());
+}
+
+/// Returns the seeds of a search: the first `count`, or those that an environment variable names.
+fn selected_seeds(variable: &str, count: u64) -> Range<u64> {
+    let Ok(text) = std::env::var(variable) else { return 0..count };
+    let number = |text: &str| text.parse::<u64>().unwrap_or_else(|_| panic!("{variable} is SEED or FIRST..END"));
+    text.split_once("..").map_or_else(|| number(&text)..number(&text) + 1, |(first, end)| number(first)..number(end))
 }

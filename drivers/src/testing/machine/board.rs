@@ -13,7 +13,7 @@ use crate::controller::{Board, Button, FlashTiming, IdMask};
 use crate::engine::controller::FrameAddress;
 use crate::testing::can_bus::BusController;
 use crate::transport::can::{CanConfig, CanFrame, Id, NotSent, SharedPort, raw_id};
-use crate::{Duration, Instant};
+use crate::{Clock, Duration, Instant};
 
 pub(super) struct VirtualBoard {
     parts: Rc<Peripherals>,
@@ -126,14 +126,16 @@ impl Board for VirtualBoard {
     }
 
     fn is_begin_pressed(&mut self) -> bool {
-        self.parts.slot().held.get() == Some(Button::Begin)
+        self.parts.slot().held.borrow().contains(&Button::Begin)
     }
 
     fn is_erase_pressed(&mut self) -> bool {
-        self.parts.slot().held.get() == Some(Button::Erase)
+        self.parts.slot().held.borrow().contains(&Button::Erase)
     }
 
     fn reset(&mut self) {
-        self.parts.chip.is_stopped.set(true);
+        let Peripherals { cabinet, board, chip, .. } = &*self.parts;
+        chip.is_stopped.set(true);
+        cabinet.notify(|observer| observer.note_reset(*board, cabinet.time.now(), &self.parts.slot().flash.borrow()));
     }
 }

@@ -16,6 +16,7 @@ use super::flash;
 use super::frames::{FrameHistory, SentFrame};
 use super::incidents::Incidents;
 use super::ledger::Ledger;
+use super::observer::Observation;
 use super::senders::ProductSenders;
 use crate::controller::{Button, FlashTiming, Input, PINS, Report, Settings, SetupError};
 use crate::engine::controller::{BOARDS, ServiceFrame};
@@ -40,6 +41,7 @@ pub(super) struct Cabinet {
     pub(super) ledger: RefCell<Ledger>,
     pub(super) senders: RefCell<ProductSenders>,
     pub(super) incidents: RefCell<Incidents>,
+    pub(super) observation: RefCell<Option<Observation>>,
     random: RefCell<Random>,
 }
 
@@ -54,7 +56,9 @@ pub(super) struct BoardSlot {
     pub(super) clock_rate: Cell<u64>,
     pub(super) jumper: Cell<u8>,
     pub(super) is_hung: Cell<bool>,
-    pub(super) held: Cell<Option<Button>>,
+    /// Whether the board has been in a machine before.
+    pub(super) is_used: Cell<bool>,
+    pub(super) held: RefCell<Vec<Button>>,
     /// What a maintenance tool has pressed since the last cycle.
     pub(super) pressed: Cell<Option<Button>>,
     /// The inputs that it does not receive.
@@ -93,6 +97,7 @@ impl Cabinet {
             ledger: Ledger::new(boards).into(),
             senders: RefCell::default(),
             incidents: RefCell::default(),
+            observation: RefCell::default(),
             random: Random::new(1).into(),
         });
         for (bus, cable) in cabinet.cables.iter().enumerate() {
@@ -115,6 +120,7 @@ impl Cabinet {
         slot.uid.set(self.random());
         slot.clock_rate.set(EXACT - CRYSTAL_ERROR + self.random() % (2 * CRYSTAL_ERROR));
         slot.jumper.set(board as u8);
+        slot.is_used.set(false);
         slot.health.set(None);
         self.ledger.borrow_mut().note_blank(board);
         self.incidents.borrow_mut().note_blank(board);
@@ -131,6 +137,7 @@ impl Cabinet {
         slot.handle.take();
         (0..PINS).for_each(|pin| self.drive(board, pin, now, now));
         self.ledger.borrow_mut().note_restart(board);
+        self.notify(|observer| observer.note_stop(board));
     }
 
     /// Keeps a pin of a board on until `end`, or switches it off if that has passed.
@@ -177,7 +184,8 @@ impl BoardSlot {
             clock_rate: EXACT.into(),
             jumper: Cell::default(),
             is_hung: false.into(),
-            held: Cell::default(),
+            is_used: false.into(),
+            held: RefCell::default(),
             pressed: Cell::default(),
             blocked: Rc::default(),
             handle: RefCell::default(),

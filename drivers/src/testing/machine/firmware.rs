@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::vec::Vec;
 
 use embassy_futures::select::select3;
-use quoring_core::{Role, Status};
+use quoring_core::{ClusterId, Role, Status};
 
 use super::board::VirtualBoard;
 use super::cabinet::Cabinet;
@@ -90,6 +90,7 @@ impl BoardFirmware {
 #[derive(Clone, Copy)]
 pub(super) struct Observed {
     pub(super) status: Option<Status>,
+    pub(super) machine_id: Option<ClusterId>,
     /// In the time of the machine.
     pub(super) lease_end: Instant,
     pub(super) election_timeout: Duration,
@@ -160,6 +161,7 @@ async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
         let waits_for_time = false;
         let observed = Observed {
             status: node.map(|(status, ..)| status),
+            machine_id: controller.node().map(|node| node.raft().config().cluster),
             lease_end: chip.machine_time(lease_end),
             election_timeout: controller.election_timeout(),
             longest_gap: controller.longest_gap(),
@@ -176,7 +178,9 @@ async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
         state.clear();
         postcard::to_extend(controller.state(), &mut state).expect("serde can encode the state");
         let report = controller.report();
-        check(&parts, &report, &observed, is_whole.then_some(&state));
+        if parts.cabinet.observe_cycle(parts.board, &report, &observed) {
+            check(&parts, &report, &observed, is_whole.then_some(&state));
+        }
         slot.observed.set(Some(observed));
         parts.publish(report);
         #[cfg(feature = "time")]

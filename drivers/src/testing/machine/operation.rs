@@ -114,7 +114,7 @@ impl<S> Machine<S> {
     /// Holds a button for four seconds, during which the machine runs.
     pub fn hold(&self, board: usize, button: Button) {
         for (held, time) in [(None, PAUSE), (Some(button), HOLD), (None, PAUSE)] {
-            self.slot(board).held.set(held);
+            self.set_buttons(board, held.as_slice());
             self.run_for(time);
         }
     }

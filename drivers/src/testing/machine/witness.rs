@@ -6,8 +6,10 @@ use std::rc::Rc;
 use super::board::VirtualBoard;
 use super::firmware::{PEERS, refuse};
 use super::peripherals::Peripherals;
-use crate::controller::{SecondBusMemory, Settings, WitnessController, WitnessMemory};
+use crate::Duration;
+use crate::controller::{Reason, Report, SecondBusMemory, Settings, SetupError, WitnessController, WitnessMemory};
 use crate::typed::TypedState;
+
 
 pub(super) async fn main<S: TypedState, const BYTES: usize, const FRAME: usize>(
     parts: Rc<Peripherals>,
@@ -20,8 +22,11 @@ pub(super) async fn main<S: TypedState, const BYTES: usize, const FRAME: usize>(
     let (settings, mut key) = (slot.keys.start(settings), crate::controller::KeyMemory::new());
     #[cfg(feature = "sealed")]
     let memory = if settings.key.is_some() { memory.with_key(&mut key) } else { memory };
-    let mut witness = WitnessController::new(settings, VirtualBoard::new(&parts), memory)
-        .unwrap_or_else(|error| refuse(parts.board, error));
+    let mut witness = match WitnessController::new(settings, VirtualBoard::new(&parts), memory) {
+        Ok(witness) => witness,
+        Err(SetupError::Witness(error)) if slot.is_used.get() => return idle(&parts, Reason::Witness(error)).await,
+        Err(error) => refuse(parts.board, error),
+    };
     while !slot.is_hung.get() {
         #[cfg(feature = "sealed")]
         slot.keys.apply(parts.board, |key, other| witness.set_keys(key, other));
@@ -32,6 +37,16 @@ pub(super) async fn main<S: TypedState, const BYTES: usize, const FRAME: usize>(
         parts.publish(witness.report());
         parts.end_cycle().await;
         witness.wait_until(next).await;
+    }
+    pending().await
+}
+
+/// Runs a used witness whose flash belongs to another machine.
+async fn idle(parts: &Peripherals, reason: Reason) {
+    parts.publish(Report { reason: Some(reason), ..Report::default() });
+    while !parts.slot().is_hung.get() {
+        parts.feed_watchdog();
+        parts.chip.time.sleep(Duration::from_millis(100)).await;
     }
     pending().await
 }

@@ -11,8 +11,8 @@ mod plant;
 mod product;
 mod rules;
 mod steps;
+mod wiring;
 
-use std::ops::Range;
 use std::panic::catch_unwind;
 
 use quoring::Role;
@@ -22,14 +22,9 @@ use self::bench::{Bench, Scope};
 use self::firmware::Release;
 use self::plant::Command;
 use self::steps::FULL_LOG;
+use super::selected_seeds;
 
 const STEPS: usize = 12;
-
-fn seeds() -> Range<u64> {
-    let Ok(text) = std::env::var("PRODUCTS") else { return 0..short_or_full(6, 500) };
-    let number = |text: &str| text.parse::<u64>().expect("PRODUCTS is SEED or FIRST..END");
-    text.split_once("..").map_or_else(|| number(&text)..number(&text) + 1, |(first, end)| number(first)..number(end))
-}
 
 fn run(mut bench: Bench) {
     (0..STEPS).for_each(|_| bench.take_step());
@@ -89,8 +84,9 @@ fn a_leader_with_more_log_space_than_its_standbys_fails_safe_and_recovers() {
 
 #[test]
 fn random_products_fail_safe_and_recover() {
-    let is_verbose = seeds().count() == 1;
+    let seeds = selected_seeds("PRODUCTS", short_or_full(6, 500));
+    let is_verbose = seeds.end - seeds.start == 1;
     let run = |seed: u64| run(Bench::new(seed, Scope::WithAdditions, is_verbose));
     let has_failed = |seed: &u64| catch_unwind(|| run(*seed)).inspect_err(|_| eprintln!("in seed {seed}")).is_err();
-    assert_eq!(Vec::from_iter(seeds().filter(has_failed)), [0; 0], "these seeds have failed");
+    assert_eq!(Vec::from_iter(seeds.filter(has_failed)), [0; 0], "these seeds have failed");
 }

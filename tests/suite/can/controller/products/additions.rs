@@ -11,6 +11,7 @@ use quoring_kit::{Random, ms};
 pub(super) use self::rules::AddedRules;
 use super::plant::{Meter, Plant};
 use super::product::{SENSOR_TIMEOUT, View, pick};
+use super::wiring::Wiring;
 
 const COUNTER: u32 = 0x203;
 const DISPLAY: u32 = 0x204;
@@ -59,6 +60,7 @@ impl Load {
 pub(super) struct Additions {
     /// Whether the run has the added steps.
     has_steps: bool,
+    pub(super) wiring: Wiring,
     pump: Load,
     /// It runs with the pump.
     fan: Option<Load>,
@@ -76,16 +78,18 @@ pub(super) struct Additions {
 }
 
 impl Additions {
-    pub(super) fn draw(random: &mut Random) -> Self {
+    pub(super) fn draw(random: &mut Random, wiring: Wiring) -> Self {
+        let (has_pins, has_frames) = (wiring.has_pins(), wiring.has_frames());
         let (pump, fan, horn) = (Load::draw(random, 0), Load::draw(random, 1), Load::draw(random, 5));
         Self {
             has_steps: true,
+            wiring,
             pump,
-            fan: random.one_in(2).then_some(fan),
-            horn: random.one_in(2).then_some((horn, pick(random, &[5, 30, 200]))),
-            counter: random.one_in(2).then_some(ms(pick(random, &[30, 100, 500]))),
-            display: random.one_in(2).then_some(ms(pick(random, &[40, 150]))),
-            has_pulses: random.one_in(2),
+            fan: (random.one_in(2) && has_pins).then_some(fan),
+            horn: (random.one_in(2) && has_pins).then_some((horn, pick(random, &[5, 30, 200]))),
+            counter: (random.one_in(2) && has_frames).then_some(ms(pick(random, &[30, 100, 500]))),
+            display: (random.one_in(2) && has_frames).then_some(ms(pick(random, &[40, 150]))),
+            has_pulses: random.one_in(2) && has_frames,
             has_engine: random.one_in(2),
             has_pages: random.one_in(2),
             has_tool_mask: random.one_in(2),
@@ -95,7 +99,7 @@ impl Additions {
 
     /// Returns the loads that are on whenever the pump should be.
     pub(super) fn steady_loads(&self) -> impl Iterator<Item = Load> + use<> {
-        [self.pump].into_iter().chain(self.fan)
+        self.wiring.has_pins().then_some(self.pump).into_iter().chain(self.fan)
     }
 
     pub(super) fn loads(&self) -> impl Iterator<Item = Load> + use<> {

@@ -7,8 +7,9 @@ use quoring_kit::{Random, ms};
 use super::additions::{Additions, ENGINE, ENGINE_ID, PAGES, TOOL_BITS};
 use super::firmware::{PlantMachine, Release, new_machine};
 use super::plant::{Command, Pump};
-use super::product::{KEYPAD, Product, SELECTOR, SENSOR_PERIOD, Switch, TOOL, Views};
+use super::product::{KEYPAD, Product, SENSOR_PERIOD, Switch, TOOL, Views};
 use super::rules::Rules;
+use super::wiring::Wiring;
 
 /// The time between two checks of the rules.
 const TICK: Duration = ms(10);
@@ -66,7 +67,9 @@ impl Bench {
     pub(super) fn new(seed: u64, scope: Scope, is_verbose: bool) -> Self {
         let mut random = Random::new((2 * seed + 1).wrapping_mul(0x9E37_79B9_7F4A_7C15));
         let mut added_random = Random::new((2 * seed + 1).wrapping_mul(0xD1B5_4A32_D192_ED03));
-        let added = if scope == Scope::Basic { Additions::default() } else { Additions::draw(&mut added_random) };
+        let wiring = Wiring::draw(&mut Random::new((2 * seed + 1).wrapping_mul(0xA076_1D64_78BD_642F)));
+        let added =
+            if scope == Scope::Basic { Additions::default() } else { Additions::draw(&mut added_random, wiring) };
         let (product, views) = (Product::draw(&mut random, added), Views::default());
         let machine = new_machine(product, &views).with_seed(seed);
         let mut bench = Self {
@@ -169,7 +172,7 @@ impl Bench {
         match self.product.switch {
             Switch::Panel => self.send(&Command::Switch(self.wish)),
             Switch::Keypad => self.machine.set_input(keypad, &[self.wish.into()], SENSOR_PERIOD),
-            Switch::Selector(_) => self.start_sensor(SELECTOR),
+            Switch::Selector(_) => self.start_sensor(self.product.selector()),
         }
     }
 

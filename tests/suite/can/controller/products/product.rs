@@ -19,7 +19,7 @@ pub(super) const HEALTH: u32 = 0x6C0;
 
 pub(super) const SENSOR_PERIOD: Duration = ms(100);
 pub(super) const SENSOR_TIMEOUT: Duration = ms(300);
-pub(super) const SELECTOR: Input = Input::required(0x181, 1, SENSOR_TIMEOUT);
+const SELECTOR: Input = Input::required(0x181, 1, SENSOR_TIMEOUT);
 const FLOW: Input = Input::required(0x182, 1, SENSOR_TIMEOUT);
 const STATUS: Input = Input::monitored(0x183, 1, SENSOR_TIMEOUT);
 const LEVEL: Input = Input::optional(0x184, 1);
@@ -116,13 +116,28 @@ impl Product {
     }
 
     pub(super) fn inputs(&self) -> Vec<Input> {
-        let sensors = [FLOW, STATUS, LEVEL].into_iter().enumerate().filter(|(bit, _)| self.sensors >> bit & 1 == 1);
-        let selector = matches!(self.switch, Switch::Selector(_)).then_some(SELECTOR);
+        let sensors = [self.wired(FLOW), STATUS, LEVEL].into_iter().enumerate().filter(|(bit, _)| self.sensors >> bit & 1 == 1);
+        let selector = matches!(self.switch, Switch::Selector(_)).then_some(self.selector());
         sensors.map(|(_, input)| input).chain(selector).chain(self.added.inputs()).collect()
     }
 
-    const fn output(&self) -> Output {
-        Output::new(DRIVE, 1, self.period)
+    pub(super) const fn selector(&self) -> Input {
+        self.wired(SELECTOR)
+    }
+
+    /// Returns whether a board needs the bus of the commands for a required input.
+    pub(super) fn requires_command_bus(&self) -> bool {
+        let has_flow = self.sensors & 1 == 1;
+        has_flow && (self.command_bus == 0 || self.added.wiring.has_sensors_beside_commands)
+    }
+
+    const fn wired(&self, input: Input) -> Input {
+        let is_on_second_bus = self.command_bus == 1 && self.added.wiring.has_sensors_beside_commands;
+        if is_on_second_bus { input.on_second_bus() } else { input }
+    }
+
+    pub(super) fn output(&self) -> Option<Output> {
+        self.added.wiring.has_frames().then_some(Output::new(DRIVE, 1, self.period))
     }
 
     pub(super) fn settings<M: Meter, const BYTES: usize>(&self) -> Settings<Plant<M>, BYTES> {
@@ -134,7 +149,7 @@ impl Product {
             Settings::<Plant<M>, BYTES>::new(self.boards() as u8, CanConfig::standard(0x680, self.bit_rate), HEALTH)
                 .with_bus_load(10)
                 .with_inputs(self.inputs().leak())
-                .with_outputs(Vec::from_iter([self.output()].into_iter().chain(self.added.outputs())).leak())
+                .with_outputs(Vec::from_iter(self.output().into_iter().chain(self.added.outputs())).leak())
                 .with_pins(Vec::from_iter(self.added.loads().map(Load::pin)).leak())
                 .with_commands(leak(commands))
                 .with_release(self.release);
@@ -160,17 +175,17 @@ impl Product {
         move |cycle| {
             let pump = &cycle.state().pump;
             if let Switch::Selector(on) = self.switch
-                && (cycle.data(SELECTOR)[0] == on) != pump.is_on
+                && (cycle.data(self.selector())[0] == on) != pump.is_on
             {
                 cycle.submit(Command::Switch(!pump.is_on));
             }
             let runs = cycle.is_active() && pump.is_on;
             if !runs {
                 rest_end = cycle.now() + self.rest;
-            } else if cycle.now() >= rest_end {
+            } else if cycle.now() >= rest_end && self.added.wiring.has_pins() {
                 cycle.drive_pin();
             }
-            cycle.set(self.output(), &[pump.is_on.into()]);
+            self.output().into_iter().for_each(|output| cycle.set(output, &[pump.is_on.into()]));
 
             let board = *gpio.board.insert(cycle.board().into());
             let view = &mut gpio.views.borrow_mut()[board];

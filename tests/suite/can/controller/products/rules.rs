@@ -120,6 +120,15 @@ impl Bench {
         let has_mixed_firmware = !self.is_firmware_sound() && self.installed.iter().any(|it| self.is_sound(*it));
         let limit = if has_mixed_firmware { stop_time + LONG_WAIT } else { stop_time };
         assert!(self.rules.on_after_stop < limit, "the output is on after STOP\n{}", self.machine);
+        // Once the STOP is applied, or nothing keeps it from that, the time since then counts too.
+        let is_due = now > self.rules.wished_at.max(self.rules.disturbed_at) + limit
+            && (!self.pump().is_on || self.faults.is_empty() && self.is_firmware_sound());
+        assert!(!is_due || on_time == Duration::ZERO, "the output is on long after STOP\n{}", self.machine);
+    }
+
+    /// Returns what the last frame has told the drive, if the product has one.
+    pub(super) fn is_drive_on(&self) -> Option<bool> {
+        self.product.output().map(|output| self.machine.output(output).is_some_and(|data| data == [1]))
     }
 
     pub(super) fn is_any_pin_on(&self) -> bool {
@@ -133,6 +142,7 @@ impl Bench {
         let has_successor = self.faults.len() == 1 && self.is_firmware_sound();
         matches!(self.product.switch, Switch::Selector(_))
             || self.product.buses == 1
+            || self.product.requires_command_bus()
             || !self.faults.contains(&Fault::BusCut(bus)) && (has_successor || !self.faults.iter().any(loses_bus))
     }
 

@@ -274,6 +274,9 @@ impl Bench {
 
             let pin_gap = self.rules.longest_pin_gap.0;
             assert!(pin_gap <= self.rules.times.longest_gap.0, "{fault:?} has cost the pin {pin_gap} us");
+            if self.product.output().is_none() {
+                continue;
+            }
             let frames = self.machine.frames_after(DRIVE, start.saturating_sub(allowed));
             let times = Vec::from_iter(frames.iter().map(|frame| frame.time).chain([self.machine.now()]));
             let gap = times.windows(2).filter(|pair| pair[1] > start).map(|pair| pair[1] - pair[0]).max();
@@ -341,15 +344,15 @@ impl Bench {
         let (time, _) = self.confirm_note();
         self.send(&Command::Interval(Some(2)));
         self.operate(true);
-        self.run_until("a start", |bench| bench.machine.is_pin_on() && bench.pump().interval == 2);
+        self.run_until("a start", |bench| bench.pump().is_on && bench.pump().interval == 2);
         let flushes = self.pump().flushes;
-        self.run_until("a timer", |bench| bench.pump().next_flush.is_none() || bench.pump().flushes != flushes);
+        self.run_until("a timer", |bench| time.is_none() || bench.pump().flushes != flushes);
         self.start_steady_loads();
         if time.is_some() {
             self.start_horn();
         }
         self.operate(false);
-        self.run_until("a stop", |bench| !bench.is_any_pin_on());
+        self.run_until("a stop", |bench| !bench.is_any_pin_on() && bench.is_drive_on() != Some(true));
         // This accepts the halts and warnings that the mistakes have caused.
         _ = self.machine.to_string();
     }

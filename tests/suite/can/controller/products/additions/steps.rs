@@ -47,10 +47,12 @@ impl Bench {
         }
     }
 
-    /// Waits for the pump and the fan.
+    /// Waits for the pump, the fan and the drive.
     pub(crate) fn start_steady_loads(&mut self) {
         let added = self.product.added;
-        self.run_until("a start", |bench| added.steady_loads().all(|load| bench.machine.is_on(load.pin())));
+        self.run_until("a start", |bench| {
+            added.steady_loads().all(|load| bench.machine.is_on(load.pin())) && bench.is_drive_on() != Some(false)
+        });
     }
 
     /// Checks that the horn of a settled machine sounds.
