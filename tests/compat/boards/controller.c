@@ -4,23 +4,24 @@
  *     controller ID FILE CHIP KIND
  *
  * The state is a sum, which the active node sends to an actuator while it hears a sensor. Board 1
- * has a CRC function. CHIP and KIND are ignored.
+ * has a CRC function. CHIP is ignored. KIND may contain `fd` for CAN FD, and `time` for timestamps.
  */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include "quoring_controller.h"
+#include "quoring_time.h"
 
 enum { NODES = 3, FRAME = 128, PAGE = 1024, LOG_PAGES = 5, WAITING = 1024, FIRST_ID = 0x680, HEALTH_ID = 0x330 };
 
 static QUORING_MEMORY_OF(memory, QUORING_BYTES(NODES, FRAME, LOG_PAGES, 4) + QUORING_CAN_BYTES(NODES, FRAME));
 static uint8_t cells[(LOG_PAGES + 3) * PAGE]; /* with two snapshots, and the id of the machine */
 static quoring_can_frame_t inbox[WAITING];
-static unsigned taken, arrived, checksums;
+static unsigned taken, arrived, checksums, applies;
 static uint32_t sum, wanted;
 static uint64_t now;
-static bool is_pressed, is_unfit;
+static bool is_pressed, is_unfit, is_jammed, is_reset;
 
 static quoring_input_t sensor = {.id = 0x181, .size = 1, .timeout_us = 300000};
 static quoring_output_t actuator = {.id = 0x202, .size = 4, .period_us = 50000};
@@ -29,6 +30,7 @@ static quoring_command_t adding = {.within_us = 5000000};
 static size_t apply(void *context, const void *command, size_t size, uint8_t *response)
 {
     (void)context, (void)size;
+    applies++;
     sum += *(const uint8_t *)command;
     memcpy(response, &sum, sizeof sum);
     return sizeof sum;
@@ -58,9 +60,16 @@ uint32_t quoring_port_margin_us(void) { return 0; }
 static uint64_t now_us(void *context) { return (void)context, now; }
 static int flash_read(void *context, uint32_t offset, void *bytes, size_t size) { return (void)context, memcpy(bytes, cells + offset, size), 0; }
 static int flash_write(void *context, uint32_t offset, const void *bytes, size_t size) { return (void)context, memcpy(cells + offset, bytes, size), 0; }
-static int flash_erase(void *context, uint32_t offset) { return (void)context, memset(cells + offset, 0xFF, PAGE), 0; }
 static bool is_begin_pressed(void) { return is_pressed; }
-static void reset(void) { exit(3); }
+static void reset(void) { is_reset = true, printf("reset\n"); }
+
+static int flash_erase(void *context, uint32_t offset)
+{
+    (void)context;
+    if (is_jammed) return now += 1000, QUORING_BUSY;
+    memset(cells + offset, 0xFF, PAGE);
+    return 0;
+}
 
 static int can_send(void *context, const quoring_can_frame_t *frame)
 {
@@ -110,8 +119,9 @@ int main(int count, char **words)
         .flash = {.page_size = PAGE, .word_size = 8, .log_pages = LOG_PAGES + 1, .snapshot_pages = 1, .writes_in_order = true,
                   .read = flash_read, .write = flash_write, .erase = flash_erase},
     };
-    const quoring_can_t can = {.option.size = sizeof can, .first_id = FIRST_ID, .bit_rate = 500000, .keeps_order = true, .send = can_send, .receive = can_receive};
+    quoring_can_t can = {.option.size = sizeof can, .first_id = FIRST_ID, .bit_rate = 500000, .keeps_order = true, .send = can_send, .receive = can_receive};
     const quoring_crc_t crc = {.option.size = sizeof crc, .crc32c = crc32c};
+    const quoring_time_t time = {.option.size = sizeof time};
     char line[256], hex[256];
     unsigned number;
     FILE *file;
@@ -120,6 +130,8 @@ int main(int count, char **words)
     config.id = (uint8_t)atoi(words[1]);
     memset(cells, 0xFF, sizeof cells);
     if ((file = fopen(words[2], "rb")) && (fread(cells, 1, sizeof cells, file) == 0 || fclose(file))) return 2;
+    if (strstr(words[4], "fd")) can.flags = QUORING_CAN_FD;
+    if (strstr(words[4], "time")) quoring_add_time(&config, &time);
     quoring_add_can(&config, &can);
     if (config.id == 1) quoring_add_crc(&config, &crc);
     quoring_add_input(&sensor);
@@ -133,15 +145,16 @@ int main(int count, char **words)
         else if (sscanf(line, "add %u", &number) == 1) wanted = number;
         else if (sscanf(line, "begin %u", &number) == 1) is_pressed = number;
         else if (sscanf(line, "unfit %u", &number) == 1) is_unfit = number;
+        else if (!strcmp(line, "jam\n")) is_jammed = true;
         else if (sscanf(line, "run %u", &number) == 1) {
             quoring_status_t status = {.tolerates_failure = false};
             uint64_t next, end = now + number;
-            while ((next = quoring_controller_step()) < end) now = next > now ? next : now + 1;
-            now = end;
+            while (!is_reset && (next = quoring_controller_step()) < end) now = next > now ? next : now + 1;
+            if (now < end) now = end;
             if (quoring_controller_node()) quoring_status(quoring_controller_node(), &status);
-            printf("state sum=%" PRIu32 " drives=%d ready=%d reason=%d halt=%d refused=%d checksums=%u\nok\n", sum,
+            printf("state sum=%" PRIu32 " drives=%d ready=%d reason=%d halt=%d refused=%d checksums=%u applies=%u\nok\n", sum,
                    quoring_controller_drives(), status.tolerates_failure, quoring_controller_reason().kind,
-                   quoring_controller_reason().error, refused_messages(), checksums);
+                   quoring_controller_reason().error, refused_messages(), checksums, applies);
             fflush(stdout);
         }
     }

@@ -3,8 +3,9 @@
     controllers.py stored PROGRAM    starts them from the images that 0.1.4 has stored
     controllers.py update OLD NEW    mixes both: at a first start, in a running machine, and as spares
 
-Besides the lines of `rack.py`, a board reads `begin 0` or `begin 1` for its button, and `unfit 0`
-or `unfit 1` for a check of the product. A frame is `frame ID #DATA`.
+Besides the lines of `rack.py`, a board reads `begin 0` or `begin 1` for its button, `unfit 0` or
+`unfit 1` for a check of the product, and `jam` to keep each erase busy. It says `reset` after a
+repair, and then stops. A frame is `frame ID #DATA`.
 """
 
 import shutil
@@ -58,6 +59,9 @@ class Machine(Rack):
         self.last.pop(identifier, None)
         self.until(lambda: self.last.get(identifier) == data, f"the frame {identifier:X}#{data}")
 
+    def output(self) -> str:
+        return self.total().to_bytes(4, "little").hex().upper()
+
     def active(self) -> Board | None:
         return next((board for board in self.boards if board.state["drives"] == "1"), None)
 
@@ -74,7 +78,7 @@ class Machine(Rack):
         # The leader needs a timeout to miss a board that has restarted.
         self.run(0.6)
         leader = super().settle()
-        self.expect(ACTUATOR, self.total().to_bytes(4, "little").hex().upper())
+        self.expect(ACTUATOR, self.output())
         return leader
 
     def begin(self) -> None:
@@ -82,10 +86,13 @@ class Machine(Rack):
         for id in range(3):
             self.expect(ANNOUNCEMENT + id, "00000000")
             self.expect(REASON + id, "0104000000000000")
-        self.boards[0].lines.append("begin 1")
-        self.run(4)
-        self.boards[0].lines.append("begin 0")
+        self.hold_begin(self.boards[0])
         self.settle()
+
+    def hold_begin(self, board: Board) -> None:
+        board.lines.append("begin 1")
+        self.run(4)
+        board.lines.append("begin 0")
 
     def take_spare(self, id: int, program: str) -> None:
         """A spare learns the id of the machine, and stores it as the release did."""
@@ -152,11 +159,12 @@ def update(bench: Bench, old: str, new: str) -> None:
     machine.lose_sensor()
 
 
-with tempfile.TemporaryDirectory() as folder:
-    match sys.argv[1:]:
-        case ["stored", program]:
-            start_stored(Bench("controller", Path(folder)), program)
-        case ["update", old, new]:
-            update(Bench("controller", Path(folder)), old, new)
-        case _:
-            sys.exit(__doc__)
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as folder:
+        match sys.argv[1:]:
+            case ["stored", program]:
+                start_stored(Bench("controller", Path(folder)), program)
+            case ["update", old, new]:
+                update(Bench("controller", Path(folder)), old, new)
+            case _:
+                sys.exit(__doc__)

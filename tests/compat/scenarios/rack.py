@@ -78,19 +78,24 @@ class Bench:
 
 
 class Rack:
-    """Three boards that hear each other. They add the numbers from 1 to `number`."""
+    """Three boards that hear each other. They add the commands from 1 to `number`."""
 
     def __init__(self, bench: Bench, program: str, number: int = 0) -> None:
         self.bench = bench
         self.number = number
         self.boards = [bench.start(program, id) for id in range(3)]
+        self.may_halt: Board | None = None
 
     def nodes(self) -> list[Board]:
         """Returns the boards that have the state, which a witness lacks."""
         return self.boards
 
+    def command(self, number: int) -> int:
+        """Returns what the command with this number adds."""
+        return number
+
     def total(self) -> int:
-        return sum(range(self.number + 1))
+        return sum(map(self.command, range(1, self.number + 1)))
 
     def step(self) -> None:
         for board in self.boards:
@@ -99,7 +104,8 @@ class Rack:
         for board in self.boards:
             for line in board.read():
                 self.handle(board, line)
-            assert board.state["halt"] == board.state["refused"] == "0", f"board {board.id}: {board.state}"
+            runs = board.state["halt"] == "0" or board is self.may_halt
+            assert runs and board.state["refused"] == "0", f"board {board.id}: {board.state}"
         assert sum(board.state["drives"] == "1" for board in self.boards) < 2, "two boards drive the output"
 
     def handle(self, board: Board, line: str) -> None:
@@ -127,7 +133,7 @@ class Rack:
     def add_next(self) -> None:
         self.number += 1
         board = self.nodes()[self.number % len(self.nodes())]
-        board.lines.append(f"add {self.number}")
+        board.lines.append(f"add {self.command(self.number)}")
         self.until(lambda: board.responses, f"a response to command {self.number}")
         response = board.responses.pop()
         assert response == f"sum {self.total()}", f"board {board.id} says `{response}`, not {self.total()}"

@@ -66,7 +66,8 @@ impl Cabinet {
     pub(super) fn observe_cycle(&self, board: usize, report: &Report, observed: &Observed) -> bool {
         let Some(Observation { observer, history }) = &mut *self.observation.borrow_mut() else { return true };
         let Observed { status, machine_id, tolerates_failure, .. } = *observed;
-        let node = status.zip(machine_id).map(|(status, machine_id)| NodeView { status, machine_id, tolerates_failure });
+        let node =
+            status.zip(machine_id).map(|(status, machine_id)| NodeView { status, machine_id, tolerates_failure });
         observer.borrow_mut().note_cycle(board, self.time.now(), report, node.as_ref());
         let Some(present) = observer.borrow().history_of(board) else { return false };
         if history.replace(present) != Some(present) {

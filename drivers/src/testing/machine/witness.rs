@@ -10,7 +10,6 @@ use crate::Duration;
 use crate::controller::{Reason, Report, SecondBusMemory, Settings, SetupError, WitnessController, WitnessMemory};
 use crate::typed::TypedState;
 
-
 pub(super) async fn main<S: TypedState, const BYTES: usize, const FRAME: usize>(
     parts: Rc<Peripherals>,
     settings: Settings<S, BYTES, FRAME>,

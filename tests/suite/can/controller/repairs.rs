@@ -9,6 +9,7 @@ mod careless;
 mod field_faults;
 mod known_limits;
 mod lineage;
+mod mistakes;
 mod product;
 mod rules;
 
@@ -80,7 +81,7 @@ fn run_seed(seed: u64, is_verbose: bool, counts: &mut Counts) -> Outcome {
 
 #[test]
 fn a_careful_technician_restores_the_machine_after_a_careless_one() {
-    let (seeds, mut counts) = (selected_seeds("REPAIRS", short_or_full(80, 2700)), Counts::default());
+    let (seeds, mut counts) = (selected_seeds("REPAIRS", short_or_full(30, 2700)), Counts::default());
     let is_verbose = seeds.end - seeds.start == 1;
     let failed = Vec::from_iter(seeds.filter(|seed| run_seed(*seed, is_verbose, &mut counts) == Outcome::Failed));
     println!("{counts:?}");

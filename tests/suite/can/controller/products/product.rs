@@ -116,7 +116,8 @@ impl Product {
     }
 
     pub(super) fn inputs(&self) -> Vec<Input> {
-        let sensors = [self.wired(FLOW), STATUS, LEVEL].into_iter().enumerate().filter(|(bit, _)| self.sensors >> bit & 1 == 1);
+        let sensors =
+            [self.wired(FLOW), STATUS, LEVEL].into_iter().enumerate().filter(|(bit, _)| self.sensors >> bit & 1 == 1);
         let selector = matches!(self.switch, Switch::Selector(_)).then_some(self.selector());
         sensors.map(|(_, input)| input).chain(selector).chain(self.added.inputs()).collect()
     }

@@ -7,6 +7,17 @@ use super::bench::{Bench, Cut};
 
 const MOST_ACTIONS: usize = 6;
 
+type Misuse = (&'static str, fn(&mut Bench, usize, Button));
+
+/// None of these is a request.
+pub(super) const MISUSES: [Misuse; 5] = [
+    ("is released early", Bench::release_early),
+    ("is stuck", Bench::stick),
+    ("is down at the start", Bench::press_at_start),
+    ("is joined by the other button", Bench::press_both),
+    ("has a loose contact", Bench::flicker),
+];
+
 impl Bench {
     pub(super) fn work_carelessly(&mut self) {
         self.commission_carelessly();
@@ -96,7 +107,11 @@ impl Bench {
             }
             self.risk_power_cut(board);
         }
-        if self.random.one_in(4) { self.wait_randomly(ms(8000)) } else { self.wait(ms(8000)) }
+        if self.random.one_in(4) {
+            self.wait_randomly(ms(8000))
+        } else {
+            self.wait(ms(8000))
+        }
         if self.random.one_in(3) {
             self.cut_power_soon(survivor, 20);
         }
@@ -124,19 +139,14 @@ impl Bench {
 
     fn use_button(&mut self, board: usize, button: Button) {
         self.risk_power_cut(board);
-        if self.random.one_in(4) { self.misuse_button(board, button) } else { self.hold(board, button) }
+        if !self.random.one_in(4) {
+            return self.hold(board, button);
+        }
+        let misuse = MISUSES[self.random.below(MISUSES.len())];
+        self.misuse_button(board, button, misuse);
     }
 
-    /// None of these is a request.
-    fn misuse_button(&mut self, board: usize, button: Button) {
-        let misuses: [(_, fn(&mut Self, usize, Button)); _] = [
-            ("is released early", Self::release_early),
-            ("is stuck", Self::stick),
-            ("is down at the start", Self::press_at_start),
-            ("is joined by the other button", Self::press_both),
-            ("has a loose contact", Self::flicker),
-        ];
-        let (name, misuse) = misuses[self.random.below(misuses.len())];
+    pub(super) fn misuse_button(&mut self, board: usize, button: Button, (name, misuse): Misuse) {
         self.trace(format_args!("{button:?} of board {board} {name}"));
         misuse(self, board, button);
         self.keep(board, &[], ms(500));

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::super::{HEALTH, KEY, TIMEOUT};
 use super::lineage::{Lineage, Lineages};
 
-const WORDS: usize = 16;
+const WORDS: usize = 8;
 const MOST_COMMANDS: u16 = 64 * WORDS as u16;
 /// Postcard needs up to ten bytes for each word.
 const BYTES: usize = 10 * WORDS;
@@ -61,6 +61,8 @@ pub(super) struct Equipment {
 impl Equipment {
     pub(super) const PLAIN: Self =
         Self { slots: 3, has_key: false, has_second_bus: false, has_witness: false, is_fd: true };
+
+    pub(super) const FIVE_BOARDS: Self = Self { slots: 5, ..Self::PLAIN };
 
     /// Each fourth seed has a key, a second bus or a witness, in all seven combinations. Most buses
     /// have CAN FD, because their runs take less time.
