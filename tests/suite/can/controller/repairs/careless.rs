@@ -31,7 +31,7 @@ impl Bench {
         }
     }
 
-    /// A fifth of the machines have power losses in their first start, and get no time to finish it.
+    /// A fifth of the machines lose power in their first start, and get no time to finish it.
     fn commission_carelessly(&mut self) {
         if !self.random.one_in(5) {
             return self.commission();
