@@ -115,7 +115,7 @@ int quoring_binding_use_service(quoring_binding_t *binding);
 int quoring_binding_hear(quoring_binding_t *binding, uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags);
 int quoring_binding_note_overrun(quoring_binding_t *binding);
 
-/* Writes only the warning of quoring_controller_waits_for(). */
+/* Describes only the warning, for the C simulator. */
 int quoring_binding_warning_text(quoring_binding_t *binding, char *text, size_t size);
 
 /* These implement the functions of quoring_controller.h with the same endings. A NULL `pin` is that

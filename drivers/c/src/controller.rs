@@ -119,7 +119,9 @@ impl CBinding {
             Some(ErrorCode(error)) => RawReason { error, kind, ..RawReason::default() },
             None => RawReason { id, error: 0, kind, bus, cause },
         };
-        self.raw().warning = self.state().checks.warning();
+        // A copy of the whole structure would link `memmove`.
+        let CycleWarning { id, value, kind, bus } = state.checks.warning();
+        self.raw().warning = CycleWarning { id, value, kind, bus };
         self.raw().reason = reason;
     }
 }

@@ -208,8 +208,6 @@ struct quoring_rig {
     const controller_calls_t *controller; /* or NULL */
     void (*control)(uint64_t now_us);
     void (*hear_in_stall)(uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags); /* or NULL */
-    void (*on_reset)(board_t *board); /* called when firmware resets its board; or NULL */
-    bool allows_mistakes; /* a kept deadline and an oversize state do not fail the run */
     uint64_t now;
     uint64_t random;
     char failure[SENTENCE_BYTES];

@@ -171,7 +171,6 @@ void quoring_rig_restart(quoring_rig_repair_t *repair)
     board->repair = repair;
     board->log.may_be_rescued = board->node != NULL;
     board->log.before_restart = board->status;
-    if (board->rig->on_reset) board->rig->on_reset(board);
 }
 
 static void restart(board_t *board)

@@ -65,7 +65,6 @@ static bytes_t state_of(board_t *board)
         if (!piece) return (bytes_t){saved->bytes, size};
         size += piece < PIECE ? piece : PIECE;
     }
-    if (board->rig->allows_mistakes) return (bytes_t){saved->bytes, limit};
     qrig_fail(board->rig, "the state of board %u outgrows `snapshot_pages`, or `save` never returns 0.", board->id);
     return (bytes_t){saved->bytes, 0};
 }
@@ -231,7 +230,7 @@ static void on_deadline(void *context, uint64_t time_us)
     qrig_after_change(board);
     uint64_t after = board->config.additions.deadline(context);
     bool is_kept = after != 0 && after <= before;
-    if (is_kept && !board->rig->allows_mistakes) qrig_fail(board->rig, "`on_deadline` must remove the deadline, or set a later one.");
+    if (is_kept) qrig_fail(board->rig, "`on_deadline` must remove the deadline, or set a later one.");
 }
 
 /* The context stays that of the firmware, because its other callbacks get it, too. */

@@ -256,8 +256,8 @@ impl Checks {
         self.warning.add(warning);
     }
 
-    /// Warns of a short frame for an input that also gets frames of its size. It may be another page
-    /// that is meant to be dropped, so it hides no other warning.
+    /// Warns of a short frame for an input that also gets frames of its size. It may be another
+    /// page that is meant to be dropped, so it hides no other warning.
     pub(super) fn note_short_frame(&mut self, frame: FrameAddress, size: u8) {
         self.short_frame = frame.warning(WarningKind::SHORT_FRAME, size.into());
         self.short_frame_end = self.now + EVENT_WARNING;

@@ -195,9 +195,10 @@ fn set_timer<'a>(
         end = Instant(0);
         binding.drive_until(pin.number, end);
     }
-    let settings = binding.state().checks.settings;
+    let load_off = end.max(binding.now()) + release(binding, pin);
+    let settings = &binding.state().checks.settings;
+    let rest_end = load_off + with_drift(pin.min_off, settings);
     state.off = end.saturating_sub(settings.port_margin);
-    let rest_end = end.max(binding.now()) + release(binding, pin) + with_drift(pin.min_off, &settings);
     state.rest_end = if now < end { rest_end } else { rest_end.min(state.rest_end) };
     Some(state.off)
 }

@@ -44,7 +44,7 @@ static bool matches_half(uint32_t identifier, uint32_t filter)
     return ((half ^ filter) & filter >> 16) == 0;
 }
 
-/* A list of 32 bits wins against a mask, that against masks of 16 bits, and otherwise the lower bank. */
+/* 32 bits win against 16, then a list against a mask, and then the lower bank. */
 static int fifo_for(int bus, uint32_t identifier)
 {
     enum { LIST, MASK, HALVES };

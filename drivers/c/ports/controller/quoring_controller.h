@@ -193,9 +193,10 @@ void quoring_add_matching_command_input(quoring_command_input_t *input, quoring_
  * the state, apart from what it controls: otherwise the next frame would undo a trip. */
 void quoring_add_repeat_filter(bool (*is_repeat)(const void *command, size_t size));
 
-/* The command inputs get a receive FIFO of their own, so that no other frames crowd out a STOP while
- * an erase stalls the chip. The STM32 port provides that. A custom port defines this function, which
- * the controller calls for each identifier when it opens. `mask` has the bits to compare.
+/* The command inputs get a receive FIFO of their own, so that no other frames crowd out a STOP
+ * while an erase stalls the chip. The STM32 port provides that. A custom port defines this
+ * function, which quoring_controller_open() calls for each identifier. `mask` has the bits to
+ * compare.
  *
  * The port keeps the newest frame in an overrun, and calls `on_overrun`. That causes
  * QUORING_WARNING_DROPPED_COMMAND for one of the command inputs. It must deliver the command frames
@@ -251,8 +252,8 @@ typedef void quoring_control_t(uint64_t now_us);
 bool quoring_controller_drives(void);
 
 /* Keeps the output pin on so that its load is off at this time: the pin goes off `release_us`
- * earlier. With UINT64_MAX, it is on for as long as this board has the lease. The pin goes off after
- * each call of `control` that does not call this. */
+ * earlier. With UINT64_MAX, it is on for as long as this board has the lease. The pin goes off
+ * after each call of `control` that does not call this. */
 void quoring_controller_drive_pin(uint64_t until_us);
 
 /* The same for a pin of quoring_add_pin(); any other pin stays off. During its minimum off time,

@@ -154,7 +154,7 @@ static void open_command_fifo(controller_t controller)
     put_bits(can + IER, IER_FMPIE1, IER_FMPIE1);
 }
 
-/* Turns the filter that accepts all data frames into two of 16 bits, which lose against any of 32. */
+/* Gives the filter for all data frames 16 bits, so that it loses against any filter of 32 bits. */
 static void demote_filter(uint32_t bank)
 {
     const uint32_t without_rtr = 1u << 4 << 16;

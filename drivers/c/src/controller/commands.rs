@@ -57,7 +57,7 @@ fn request(
     request != Code::E_TOO_LARGE
 }
 
-/// Unlists the slots whose results the last call of `control` has seen, and fetches the new results.
+/// Unlists the slots whose results `control` has seen, and fetches the new results.
 pub(super) fn collect_results(binding: &mut CBinding) {
     let mut link = &binding.tables.commands;
     while let Some(slot) = link.get() {

@@ -2,13 +2,13 @@
 
 use quoring::parts::Late;
 use quoring::parts::controller::{
-    Binding, ControllerState, ErrorCode, InputSlot, OutgoingFrame, OutputSlot, Pin, PinState,
+    Binding, ControllerState, ErrorCode, InputSlot, OutgoingFrame, OutputSlot, Pin, PinState, report_failure,
 };
 use quoring::status::Cause;
 use quoring::transport::redundant::Side;
 use quoring::{Instant, OutputLease};
 
-use super::{CBinding, commands, declarations};
+use super::{CBinding, commands, declarations, timers};
 use crate::code::Code;
 use crate::devices::{BoardClock, Store};
 use crate::ffi::{FD, RawCanFrame};
@@ -125,13 +125,16 @@ impl Binding<'static> for CBinding {
 
     fn control(&mut self, now: Instant) -> bool {
         commands::collect_results(self);
-        if let Some(timers) = self.tables.parts.timers.get() {
-            (timers.update)(self);
+        if let Some(code) = self.tables.parts.timers.get() {
+            (code.update)(self);
         }
         self.publish();
         self.raw().memory.has_request = false;
         let control = self.raw().control;
         control.run(now.0);
+        if timers::has_unlisted(self) {
+            report_failure(self);
+        }
         // The product writes to a structure, which leaves no trace. So each output counts as set.
         for raw in self.tables.outputs() {
             raw.update(|state, data| OutputSlot { output: declarations::output(&raw), state, data }.set(raw.data()));

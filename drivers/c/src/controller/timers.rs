@@ -1,7 +1,7 @@
 //! `quoring_timer_t`. Only [`link`] names this code.
 
 #[cfg(feature = "time")]
-use quoring::parts::controller::{Binding, follow_deadline, report_failure};
+use quoring::parts::controller::{Binding, follow_deadline};
 #[cfg(feature = "time")]
 use quoring::state::LocalTimer;
 
@@ -49,9 +49,6 @@ fn update(binding: &mut CBinding) {
         let end = binding.with_node(|node, _| follow_deadline(node, &mut local, deadline));
         timer.own.state.set(TimerState::Following(local));
         timer.end_us.set(end.unwrap_or_default().0);
-    }
-    if has_unlisted(binding) {
-        report_failure(binding);
     }
 }
 

@@ -45,9 +45,10 @@ impl<T: Copy, const WORDS: usize> Opaque<T, WORDS> {
         unsafe { self.as_ptr().read() }
     }
 
+    #[inline(never)] // Inlined, the copy would link `memmove`.
     pub const fn set(&self, value: T) {
         // SAFETY: the words have space for it, and nothing borrows them.
-        unsafe { self.as_ptr().write(value) };
+        unsafe { self.as_ptr().copy_from_nonoverlapping(&raw const value, 1) };
     }
 }
 

@@ -98,7 +98,7 @@ impl<'q> CommandQueue<'q> {
         self.counters.heard.store(heard.wrapping_add(1), Release);
     }
 
-    /// Gives the new frames this time, because the interrupt reads no clock. Only then do they count.
+    /// Gives the new frames this time, because the interrupt reads no clock.
     pub(super) fn stamp(&self, earliest: Instant) {
         let (mut stamped, heard) = (self.counters.stamped.load(Relaxed), self.counters.heard.load(Acquire));
         while stamped != heard {

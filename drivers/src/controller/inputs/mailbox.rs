@@ -71,8 +71,8 @@ impl InputReceiver<'_> {
         true
     }
 
-    /// Copies a frame to `data` if more than `taken` writes have happened. Returns their new number,
-    /// and the frame's identifier. A frame that is being written waits for the next call.
+    /// Copies a frame to `data` if more than `taken` writes have happened. Returns their new
+    /// number, and the frame's identifier. A frame that is being written waits for the next call.
     pub(super) fn take(&self, taken: u32, data: &mut [u8]) -> Option<(u32, u32)> {
         let writes = self.mailbox.writes.load(Acquire);
         if writes == taken || !writes.is_multiple_of(2) {
@@ -100,7 +100,7 @@ impl Mailbox {
         self.last_size.load(Relaxed).checked_sub(1)
     }
 
-    /// Returns the size of a frame that was too short. A race can lose one, but not the first.
+    /// Returns the size of a frame that was too short. A race can lose a second one.
     pub(super) fn take_short_size(&self) -> Option<u8> {
         let size = self.short_size.load(Relaxed).checked_sub(1)?;
         self.short_size.store(0, Relaxed);

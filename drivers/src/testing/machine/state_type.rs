@@ -25,8 +25,8 @@ impl StateType {
     }
 }
 
-/// Refuses firmware that works on the bench, but in the field stops saving its state, or cannot send
-/// a command.
+/// Refuses firmware that works on the bench, but in the field stops saving its state, or cannot
+/// send a command.
 #[track_caller]
 pub(super) fn check<S: TypedState, const BYTES: usize, const FRAME: usize>(settings: &Settings<S, BYTES, FRAME>) {
     let name = type_name::<S>();

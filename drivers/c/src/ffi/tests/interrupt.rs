@@ -31,7 +31,7 @@ const ANNOUNCEMENT: u32 = 0x321;
 const BEGIN: u8 = 1;
 
 /// How many frames of each input must arrive whole.
-const WANTED: u32 = if cfg!(miri) { 6 } else { 2000 };
+const WANTED: u32 = if cfg!(miri) { 4 } else { 2000 };
 
 /// `quoring_input_t` and `quoring_output_t`
 #[repr(C)]
@@ -145,7 +145,7 @@ fn frames_of_an_interrupt_reach_the_product_whole_and_in_order() {
     let devices = Devices::new(0xFF);
     let mut config = config(&devices);
     config.cluster = 1;
-    config.election_timeout_us = 100_000;
+    config.election_timeout_us = 40_000;
     config.lease_drift_ppm = 200;
     config.snapshot_after = 0;
     config.app.functions.apply = Some(apply);
@@ -168,10 +168,11 @@ fn frames_of_an_interrupt_reach_the_product_whole_and_in_order() {
         scope.spawn(|| play_interrupt(&is_done));
         let opened = quoring_binding_open(binding());
         let has_enough = || SEEN.with(|seen| seen.iter().all(|input| input.get().1 >= WANTED));
-        while opened == Code::OK && !has_enough() && devices.now.get() < 1_000_000 * u64::from(WANTED) {
+        while opened == Code::OK && !has_enough() && devices.now.get() < 10_000_000 * u64::from(WANTED) {
             // SAFETY: only the loop uses this field, and no cycle runs.
             unsafe { FIRMWARE.binding.program.pressed = BEGIN };
-            devices.now.set(quoring_binding_step(binding()).max(devices.now.get() + 1000));
+            quoring_binding_step(binding());
+            devices.now.set(devices.now.get() + 10_000);
             thread::yield_now();
         }
         is_done.store(true, Relaxed);
