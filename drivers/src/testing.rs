@@ -61,6 +61,6 @@ pub use check_transport::check_transport;
 pub use cluster::{Cluster, TestNode, TestPlatform};
 pub use executor::{Client, Executor, VirtualClock};
 #[cfg(feature = "controller")]
-pub use machine::{Machine, SentFrame};
+pub use machine::{Availability, FieldFault, Machine, SentFrame};
 #[doc(hidden)]
 pub use random::Random;

@@ -5,6 +5,7 @@
 #![allow(missing_docs, missing_debug_implementations)]
 
 mod candump;
+mod disturbance;
 mod fifos;
 mod timing;
 
@@ -18,12 +19,18 @@ use std::vec::Vec;
 use embassy_futures::select::select;
 use embassy_sync::signal::Signal;
 
+pub use self::disturbance::Disturbance;
 use self::fifos::TwoFifos;
 pub use self::timing::{Format, nanoseconds};
 use super::{Executor, Random, VirtualClock};
 use crate::mutex::NoopRawMutex;
 use crate::transport::can::{BusState, CanFrame, CanPort, ExtendedId, Id, StandardId};
 use crate::{Clock, Duration, Instant};
+
+/// The most controllers on a bus.
+const PLACES: usize = 9;
+/// While the bus is jammed, another device keeps this many frames with one identifier.
+const DEVICE_MAILBOXES: usize = 3;
 
 pub fn standard(raw: u16) -> Id {
     StandardId::new(raw).unwrap().into()
@@ -68,6 +75,8 @@ pub struct BusController {
     pub overruns: u32,
     /// The transmit error counter.
     errors: u32,
+    /// The receive error counter. Only a `Disturbance` raises it.
+    receive_errors: u32,
     off_until: Option<Instant>,
     /// The frames in the order of their age, each with its mailbox.
     waiting: Vec<(usize, CanFrame, Format)>,
@@ -95,7 +104,7 @@ impl BusController {
     }
 
     pub fn state(&self) -> BusState {
-        match self.errors {
+        match self.errors.max(self.receive_errors) {
             ..128 => BusState::Active,
             128..256 => BusState::Passive,
             _ => BusState::Off,
@@ -161,8 +170,9 @@ pub type Tap = Box<dyn Fn(usize, &CanFrame)>;
 
 #[derive(Default)]
 pub struct Wires {
-    pub controllers: [Option<BusController>; 9],
+    pub controllers: [Option<BusController>; PLACES],
     pub noise: Noise,
+    disturbance: Disturbance,
     traffic: Traffic,
     /// How often two controllers sent different data with one identifier.
     pub collisions: u32,
@@ -246,7 +256,17 @@ impl Bus {
 
     /// Lets another device send a frame.
     pub fn inject(&self, frame: CanFrame) {
-        self.wires().foreign.push(frame);
+        let wires = &mut *self.wires();
+        let is_waiting = |other: &&CanFrame| other.id() == frame.id();
+        if !wires.disturbance.jams() || wires.foreign.iter().filter(is_waiting).count() < DEVICE_MAILBOXES {
+            wires.foreign.push(frame);
+            self.has_frame.signal(());
+        }
+    }
+
+    /// Replaces the electrical faults.
+    pub fn disturb(&self, disturbance: Disturbance) {
+        self.wires().disturbance = disturbance;
         self.has_frame.signal(());
     }
 
@@ -283,27 +303,32 @@ impl Bus {
 
     /// Ends a transmission, which has taken `time`, in all controllers.
     fn finish(&self, Transmission { frame, format, senders }: Transmission, time: u64) {
-        let Wires { controllers, noise, traffic, collisions, log, tap, .. } = &mut *self.wires();
+        let Wires { controllers, noise, traffic, collisions, log, tap, disturbance, foreign, .. } = &mut *self.wires();
         let now = self.clock.now();
+        let damage = disturbance.damage(controllers, &senders, &mut self.random.borrow_mut());
         let one_in = |count| self.random.borrow_mut().one_in(count);
         // Each controller that has power, and the place of its frame if it has sent one.
         let parts = controllers.iter_mut().enumerate().filter_map(|(place, controller)| {
             let (controller, sent) = (controller.as_mut()?, senders.iter().find(|(sender, _)| *sender == place));
             let at = sent.map(|(_, at)| *at).filter(|at| *at < controller.waiting.len());
-            (!controller.is_unplugged).then_some((at, controller))
+            (!controller.is_unplugged).then_some((at, controller, damage.has_missed[place]))
         });
-        let parts: Vec<_> = parts.filter(|(at, it)| at.is_some() || it.state() != BusState::Off).collect();
-        let is_acknowledged = self.foreign > 0 || parts.iter().any(|(at, _)| at.is_none());
+        let parts: Vec<_> = parts.filter(|(at, it, _)| at.is_some() || it.state() != BusState::Off).collect();
+        let is_acknowledged = self.foreign > 0 || parts.iter().any(|(at, _, has_missed)| at.is_none() && !has_missed);
         let is_own = !senders.is_empty();
-        let mut is_destroyed = is_own && (parts.iter().all(|(at, _)| at.is_none()) || one_in(noise.destroyed));
-        for (at, sender) in parts.iter().filter_map(|(at, sender)| Some(((*at)?, sender))) {
+        let mut is_destroyed = is_own && (parts.iter().all(|(at, ..)| at.is_none()) || one_in(noise.destroyed));
+        is_destroyed |= damage.is_destroyed;
+        if is_destroyed && !is_own {
+            foreign.insert(0, frame);
+        }
+        for (at, sender) in parts.iter().filter_map(|(at, sender, _)| Some(((*at)?, sender))) {
             // The error flag of a passive controller does not disturb the other frame.
             let differs = sender.waiting[at].1 != frame;
             *collisions += u32::from(differs);
             is_destroyed |=
                 sender.is_broken || one_in(sender.bad_frames) || differs && sender.state() == BusState::Active;
         }
-        for (at, controller) in parts {
+        for (at, controller, has_missed) in parts {
             match at {
                 Some(at) if is_destroyed || controller.waiting[at].1 != frame => controller.errors += 8,
                 Some(_) if !is_acknowledged => controller.errors += 8 * u32::from(controller.errors < 128),
@@ -312,7 +337,7 @@ impl Bus {
                     controller.waiting.remove(at);
                     controller.senders.drain(..).for_each(Waker::wake);
                 }
-                None if is_destroyed => controller.receive(now, None),
+                None if is_destroyed || has_missed => controller.receive(now, None),
                 None if controller.filter.iter().all(|accepts| accepts(frame.id())) => {
                     let (copies, is_lost) = (1 + usize::from(one_in(noise.doubled)), one_in(noise.lost));
                     (0..copies).filter(|_| !is_lost).for_each(|_| controller.receive(now, Some(frame)));
@@ -341,7 +366,10 @@ impl Wires {
     /// Ends bus-off where it is time, and returns when that is next.
     fn recover(&mut self, now: Instant) -> Instant {
         let ends = self.controllers.iter_mut().flatten().filter_map(|controller| {
-            controller.off_until.take_if(|end| *end <= now).inspect(|_| controller.errors = 0);
+            controller
+                .off_until
+                .take_if(|end| *end <= now)
+                .inspect(|_| (controller.errors, controller.receive_errors) = (0, 0));
             controller.off_until
         });
         ends.min().unwrap_or(Instant(u64::MAX))
@@ -354,7 +382,9 @@ impl Wires {
         });
         let offered: Vec<_> = offered.collect();
         let own = offered.iter().min_by_key(|(frame, ..)| (frame.id(), frame.data()));
-        let foreign = (0..self.foreign.len()).min_by_key(|at| self.foreign[*at].id());
+        // Other devices would soon be bus-off, and leave a jammed bus to the controllers.
+        let foreign =
+            (0..self.foreign.len()).min_by_key(|at| self.foreign[*at].id()).filter(|_| !self.disturbance.jams());
         if let Some(at) = foreign.filter(|at| own.is_none_or(|(frame, ..)| self.foreign[*at].id() < frame.id())) {
             let frame = self.foreign.remove(at);
             let data_bit_rate = self.data_bit_rate.unwrap_or(bit_rate);

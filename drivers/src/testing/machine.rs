@@ -1,6 +1,8 @@
 //! A simulated machine on a host: boards running a product's controller, their buses, and sensors.
 
 mod actuators;
+mod availability;
+mod bench;
 mod board;
 mod cabinet;
 mod cable;
@@ -8,6 +10,7 @@ mod chip;
 mod devices;
 mod diagnosis;
 mod faults;
+mod field;
 mod firmware;
 mod flash;
 mod frames;
@@ -30,7 +33,9 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::rc::Rc;
 
+pub use self::availability::Availability;
 use self::cabinet::{BoardSlot, Cabinet};
+pub use self::field::FieldFault;
 use self::firmware::BoardFirmware;
 pub use self::frames::SentFrame;
 use self::sensors::Sensors;

@@ -12,6 +12,11 @@ impl Random {
         Self(seed)
     }
 
+    /// Creates the generator from any seed. `new` starts badly with a small one.
+    pub const fn from_any(seed: u64) -> Self {
+        Self((seed << 1 | 1).wrapping_mul(0x9E37_79B9_7F4A_7C15))
+    }
+
     /// Returns a number below `bound`, which must not be 0.
     pub const fn below(&mut self, bound: usize) -> usize {
         self.0 ^= self.0 << 13;

@@ -2,6 +2,7 @@
 //! split brain, lost commands and diverging states.
 
 mod all_settings;
+mod availability;
 mod backlog;
 mod board_check;
 mod checks;

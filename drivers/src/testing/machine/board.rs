@@ -26,9 +26,10 @@ pub(super) struct VirtualBoard {
 impl VirtualBoard {
     pub(super) fn new(parts: &Rc<Peripherals>) -> Self {
         let (slot, clock) = (parts.slot(), ChipClock(Rc::clone(&parts.chip)));
+        let speed = parts.cabinet.bench.flash_speed.get().unwrap_or(parts.cabinet.flash_timing.get());
         Self {
             parts: Rc::clone(parts),
-            flash: ChipFlash::new(Rc::clone(&parts.chip), Rc::clone(&slot.flash), parts.cabinet.flash_timing.get()),
+            flash: ChipFlash::new(Rc::clone(&parts.chip), Rc::clone(&slot.flash), speed),
             clock: OnBoard::new(clock, &slot.uid.get().to_le_bytes(), parts.cabinet.random()),
             id: slot.jumper.get(),
         }
@@ -44,9 +45,11 @@ impl VirtualBoard {
         let Peripherals { cabinet, board, chip, can, .. } = &*self.parts;
         assert!(can[bus].get().is_none(), "the controller starts each bus once");
         let blocked = Rc::clone(&self.parts.slot().blocked);
+        let (field, place) = (Rc::clone(&cabinet.field), *board);
         filters.extend(&commands);
         let controller = BusController::new(move |id| {
             let is_wanted = config.sender(id).is_some() || filters.iter().any(|filter| accepts(*filter, id));
+            let is_wanted = is_wanted && !field.blocks(place, (bus, id));
             let (id, is_extended) = raw_id(id);
             let address = FrameAddress { id, is_extended, bus: bus as u8 };
             is_wanted && !blocked.borrow().iter().any(|input| input.accepts(address))
@@ -91,7 +94,7 @@ impl Board for VirtualBoard {
     }
 
     fn flash_timing(&self) -> FlashTiming {
-        self.flash.timing
+        self.parts.cabinet.flash_timing.get()
     }
 
     fn start_can(

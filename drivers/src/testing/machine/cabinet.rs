@@ -9,8 +9,11 @@ use quoring_flash_log::mock::MockFlash;
 use quoring_ports::Medium;
 
 use super::actuators::Actuators;
+use super::availability::AvailabilityRules;
+use super::bench::BenchSettings;
 use super::cable::{BUSES, Cable};
 use super::chip::EXACT;
+use super::field::FieldState;
 use super::firmware::{AnyHandle, BoardFirmware, Observed};
 use super::flash;
 use super::frames::{FrameHistory, SentFrame};
@@ -40,6 +43,10 @@ pub(super) struct Cabinet {
     pub(super) ledger: RefCell<Ledger>,
     pub(super) senders: RefCell<ProductSenders>,
     pub(super) incidents: RefCell<Incidents>,
+    pub(super) field: Rc<FieldState>,
+    /// The availability check, while one runs.
+    pub(super) rules: RefCell<Option<AvailabilityRules>>,
+    pub(super) bench: BenchSettings,
     random: RefCell<Random>,
 }
 
@@ -93,6 +100,9 @@ impl Cabinet {
             ledger: Ledger::new(boards).into(),
             senders: RefCell::default(),
             incidents: RefCell::default(),
+            field: Rc::default(),
+            rules: RefCell::default(),
+            bench: BenchSettings::default(),
             random: Random::new(1).into(),
         });
         for (bus, cable) in cabinet.cables.iter().enumerate() {
@@ -131,6 +141,8 @@ impl Cabinet {
         slot.handle.take();
         (0..PINS).for_each(|pin| self.drive(board, pin, now, now));
         self.ledger.borrow_mut().note_restart(board);
+        self.bench.is_handing_over[board].set(false);
+        self.with_rules(|rules| rules.note_stop(board));
     }
 
     /// Keeps a pin of a board on until `end`, or switches it off if that has passed.
@@ -145,8 +157,7 @@ impl Cabinet {
     }
 
     pub(super) fn set_seed(&self, seed: u64) {
-        // The generator needs a seed other than 0, and starts badly with a small one.
-        self.random.replace(Random::new((seed << 1 | 1).wrapping_mul(0x9E37_79B9_7F4A_7C15)));
+        self.random.replace(Random::from_any(seed));
     }
 
     pub(super) fn random(&self) -> u64 {
@@ -159,6 +170,7 @@ impl Cabinet {
         self.frames.borrow_mut().add(SentFrame { time: self.time.now(), board, bus, frame: *frame });
         if firmware.outputs.contains(&(bus, frame.id())) {
             self.actuators.borrow().check_output(board, id);
+            self.with_rules(|rules| rules.note_output(self, board));
         }
         if let Some(ServiceFrame::Health(health)) = ServiceFrame::decode(firmware.health_id, id, frame.data()) {
             self.slots[board].health.set(Some(health));

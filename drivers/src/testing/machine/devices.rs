@@ -33,6 +33,7 @@ impl<S> Machine<S> {
     /// Stops a sensor.
     pub fn silence_input(&self, input: Input) {
         self.sensors.borrow_mut().silence(&self.executor, sensor_key(input));
+        self.cabinet.field.silenced.borrow_mut().insert(sensor_key(input));
     }
 
     /// Blocks a sensor's frames for one board: all pages, and all identifiers within its mask.
@@ -48,13 +49,13 @@ impl<S> Machine<S> {
     /// Sends one frame, as a tool does. It arrives when the machine runs.
     #[track_caller]
     pub fn send(&self, id: u32, data: &[u8]) {
-        self.inject(FrameAddress::of(id), data);
+        self.send_frame(FrameAddress::of(id), data);
     }
 
     /// Like [`send`](Self::send), on the second bus.
     #[track_caller]
     pub fn send_on_second_bus(&self, id: u32, data: &[u8]) {
-        self.inject(FrameAddress { bus: 1, ..FrameAddress::of(id) }, data);
+        self.send_frame(FrameAddress { bus: 1, ..FrameAddress::of(id) }, data);
     }
 
     /// Returns whether this pin is on, on any board.
@@ -126,13 +127,20 @@ impl<S> Machine<S> {
     fn set_sensor(&self, input: Input, data: &[u8], period: Duration, is_awake: Rc<dyn Fn() -> bool>) {
         assert!(input.page.contains(data), "the data {data:?} is not on the page of that input");
         let cable = self.cabinet.cable(input.address.bus.into());
-        let behavior = SensorBehavior { frame: cable.frame(input.address, data), period, is_awake };
-        self.sensors.borrow_mut().set(&self.executor, sensor_key(input), cable.bus, behavior);
+        let behavior = SensorBehavior {
+            frame: cable.frame(input.address, data),
+            period,
+            is_awake,
+            bus: cable.bus,
+            field: Rc::clone(&self.cabinet.field),
+        };
+        self.sensors.borrow_mut().set(&self.executor, sensor_key(input), behavior);
     }
 
     #[track_caller]
-    fn inject(&self, address: FrameAddress, data: &[u8]) {
+    fn send_frame(&self, address: FrameAddress, data: &[u8]) {
         let cable = self.cabinet.cable(address.bus.into());
+        self.cabinet.field.has_device[usize::from(address.bus)].set(true);
         cable.bus.inject(cable.frame(address, data));
     }
 

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::vec::Vec;
 
 use embassy_futures::select::select3;
-use quoring_core::{Role, Status};
+use quoring_core::{NodeId, Role, Status};
 
 use super::board::VirtualBoard;
 use super::cabinet::Cabinet;
@@ -89,6 +89,8 @@ impl BoardFirmware {
 /// A controller after a cycle.
 #[derive(Clone, Copy)]
 pub(super) struct Observed {
+    /// When the cycle has finished its work, in the time of the machine.
+    pub(super) time: Instant,
     pub(super) status: Option<Status>,
     /// In the time of the machine.
     pub(super) lease_end: Instant,
@@ -136,6 +138,9 @@ async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
         #[cfg(feature = "sealed")]
         slot.keys.apply(parts.board, |key, other| controller.set_keys(key, other));
         slot.pressed.take().into_iter().for_each(|button| controller.press(button));
+        if let (Some(preferred), Some(node)) = (parts.cabinet.bench.preferred.get(), controller.node()) {
+            node.prefer_leader(NodeId::new(preferred as u8));
+        }
         let next = controller.step(|cycle| {
             // Only once in a term: a board that overruns its lease does not take over again.
             let term = cycle.status().term;
@@ -144,6 +149,14 @@ async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
             }
             let leads = cycle.is_active() || cycle.status().role == Role::Leader;
             parts.sender.set(Some(ProductSender { id: cycle.board(), leads }));
+            let last_active = parts.cabinet.actuators.borrow().successor();
+            if parts
+                .cabinet
+                .field
+                .fails_check(parts.board, if cycle.is_active() { Some(parts.board) } else { last_active })
+            {
+                cycle.unfit();
+            }
             control(cycle);
             parts.sender.set(None);
         });
@@ -158,7 +171,9 @@ async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
             controller.node().is_some_and(|node| node.check_time() == Err(crate::state::TimeError::NotRunning));
         #[cfg(not(feature = "time"))]
         let waits_for_time = false;
+        node.into_iter().for_each(|(status, ..)| parts.spend_on_entries(&status));
         let observed = Observed {
+            time: chip.reached(),
             status: node.map(|(status, ..)| status),
             lease_end: chip.machine_time(lease_end),
             election_timeout: controller.election_timeout(),
@@ -186,7 +201,9 @@ async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
             parts.cabinet.incidents.borrow_mut().note_deadline(parts.board, is_kept);
         }
         parts.end_cycle().await;
+        parts.cabinet.with_rules(|rules| rules.note_cycle(&parts.cabinet, parts.board));
         controller.wait_until(next).await;
+        parts.sit_out_stall().await;
     }
     pending().await
 }

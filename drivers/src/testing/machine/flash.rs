@@ -28,7 +28,7 @@ pub(super) fn geometry(snapshot_pages: u16) -> Geometry {
 pub(super) struct ChipFlash {
     chip: Rc<Chip>,
     cells: Rc<RefCell<MockFlash>>,
-    pub(super) timing: FlashTiming,
+    timing: FlashTiming,
     /// The page that is being erased in the background, and when that ends.
     erasing: Option<(u32, Instant)>,
 }

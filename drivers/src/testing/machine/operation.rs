@@ -1,15 +1,17 @@
 //! Running a machine, and what an operator does at it.
 
 use std::any::Any;
+use std::convert::Infallible;
+use std::future::pending;
 use std::rc::Rc;
 
 use embassy_futures::select::{Either, select};
 use quoring_core::{Members, NodeSet, Status};
 
 use super::Machine;
-use crate::Duration;
 use crate::controller::{Button, Handle};
 use crate::typed::TypedState;
+use crate::{Clock, Duration};
 
 const SECOND: Duration = Duration::from_millis(1000);
 /// A button acts after a hold of 3 to 15 seconds, and a repair after 10 seconds without a leader.
@@ -65,6 +67,7 @@ impl<S> Machine<S> {
         self.check_start();
         let handle = self.slot(board).handle.borrow().clone();
         let Some(handle) = handle else { panic!("board {board} runs no controller:\n{self}") };
+        self.cabinet.with_rules(|rules| rules.expect_handover(self.now(), board));
         if let Err(error) = self.finish_task(handle.hand_over()) {
             panic!("board {board} has not handed over: {error}\n{self}");
         }
@@ -166,8 +169,16 @@ impl<S> Machine<S> {
 
     /// Runs the machine until `main` has finished.
     fn resume<T>(&self, main: impl Future<Output = T>) -> T {
-        let result = self.executor.run(main);
+        let Either::Second(result) = self.executor.run(select(self.supervise(), main));
         self.cabinet.frames.borrow_mut().paused_at = self.now();
         result
+    }
+
+    /// Ends the field faults and applies the availability rules, each when it is due.
+    async fn supervise(&self) -> Infallible {
+        while let Some(next) = [self.end_due_faults(), self.apply_rules()].into_iter().flatten().min() {
+            self.executor.clock().sleep_until(next).await;
+        }
+        pending().await
     }
 }

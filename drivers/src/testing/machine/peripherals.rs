@@ -5,7 +5,9 @@ use std::rc::Rc;
 use std::task::{Context, Waker};
 
 use embassy_sync::signal::Signal;
+use quoring_core::Status;
 
+use super::FieldFault;
 use super::cabinet::{BoardSlot, Cabinet};
 use super::cable::BUSES;
 use super::chip::{Chip, ChipClock, Effect};
@@ -78,6 +80,22 @@ impl Peripherals {
         self.catch_up().await;
     }
 
+    /// Spends the processor time for the entries that this cycle has applied.
+    pub(super) fn spend_on_entries(&self, status: &Status) {
+        let Some(before) = self.slot().observed.get().and_then(|seen| seen.status) else { return };
+        let entries = status.applied.0.saturating_sub(before.applied.max(status.snapshot).0);
+        self.chip.spend(Duration(self.cabinet.bench.apply_time.get().0 * entries));
+    }
+
+    /// Waits for the end of an injected stall, during which the watchdog is off.
+    pub(super) async fn sit_out_stall(&self) {
+        let stall_end = || self.cabinet.field.end_of(FieldFault::Stall(self.board));
+        while let Some(end) = stall_end().filter(|end| self.chip.time.now() < *end) {
+            self.chip.fed_at.set(end);
+            self.chip.time.sleep_until(end).await;
+        }
+    }
+
     /// Lets the effects of a cycle happen, and returns when the machine has reached its end.
     pub(super) async fn catch_up(&self) {
         let next_time = || self.chip.effects.borrow().front().map(|(time, _)| *time);
@@ -131,12 +149,17 @@ impl Peripherals {
 
     pub(super) fn feed_watchdog(&self) {
         let now = self.chip.reached();
-        assert!(now < self.chip.fed_at.replace(now) + WATCHDOG, "{WATCHDOG_BUG}");
+        assert!(now < self.chip.fed_at.replace(now) + self.watchdog_time(), "{WATCHDOG_BUG}");
+    }
+
+    /// A watchdog must outlast a blocking erase.
+    fn watchdog_time(&self) -> Duration {
+        WATCHDOG.max(self.cabinet.flash_timing.get().erase_stall().times(2))
     }
 
     /// Returns when the watchdog resets the board.
     pub(super) async fn watchdog(&self) {
-        let end = || self.chip.fed_at.get() + WATCHDOG;
+        let end = || self.chip.fed_at.get() + self.watchdog_time();
         while self.chip.time.now() < end() {
             self.chip.time.sleep_until(end()).await;
         }

@@ -32,6 +32,7 @@ pub(super) async fn main<S: TypedState, const BYTES: usize, const FRAME: usize>(
         parts.publish(witness.report());
         parts.end_cycle().await;
         witness.wait_until(next).await;
+        parts.sit_out_stall().await;
     }
     pending().await
 }
