@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use super::Machine;
-use crate::controller::FlashTiming;
+use crate::controller::{FlashTiming, Report, Warning};
 use crate::engine::controller::BOARDS;
 use crate::testing::Random;
 use crate::testing::can_bus::{Bus, Format, nanoseconds, standard};
@@ -43,6 +43,12 @@ impl<S> Machine<S> {
     /// from [`with_flash`](Self::with_flash).
     pub fn set_flash_speed(&self, timing: FlashTiming) {
         self.cabinet.bench.flash_speed.set(Some(timing));
+    }
+
+    /// Keeps a lasting warning of the command rate from failing the test.
+    pub fn allow_flash_wear(&self) {
+        let report = Report { warning: Some(Warning::CommandRate(0)), ..Report::default() };
+        self.cabinet.incidents.borrow_mut().acknowledge(&report);
     }
 
     /// Fills this percentage of a bus with frames of the highest priority, at random times.

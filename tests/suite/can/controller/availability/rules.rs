@@ -10,7 +10,7 @@ use quoring::transport::can::BusState;
 use quoring_kit::{assert_found, ms, shared};
 
 use crate::controller::{
-    FLOW, Pump, SECOND_BUS, SETTINGS, TIMEOUT, blank_with, control, roles, running, seconds, switch_on,
+    FLOW, Pump, SECOND_BUS, SETTINGS, TIMEOUT, blank, blank_with, control, restart, roles, running, seconds, switch_on,
 };
 
 /// A machine whose boards are unhealthy whenever the test says so.
@@ -165,15 +165,15 @@ fn a_cut_bus_justifies_a_gap_only_if_it_has_a_device() {
     assert_breaks('B', &second.machine, || scenario(1, &second));
 }
 
-/// The successor does not wait for the lease of a board whose clock runs at a third of the speed.
+/// The successor does not wait for the lease of a board whose clock runs at a fifth of the speed.
 #[test]
 fn two_lease_holders_break_rule_a() {
     let machine = blank_with(SETTINGS.with_outputs(&[]), 1, |_| Box::new(|_| {}));
-    machine.set_clock_rate(0, 333_333);
-    crate::controller::restart(&machine, 0);
-    machine.prefer_leader(0);
-    machine.run_for(seconds(1));
-    machine.hold(1, quoring::controller::Button::Begin);
+    machine.commission();
+    machine.set_clock_rate(0, 200_000);
+    restart(&machine, 0);
+    [1, 2].into_iter().for_each(|board| machine.inject(FieldFault::FailedCheck(board), seconds(30)));
+    machine.run_for(seconds(35));
     machine.run_until(|| machine.active() == Some(0));
     assert_breaks('A', &machine, || {
         machine.inject(FieldFault::Stall(0), seconds(5));
@@ -210,17 +210,17 @@ fn a_late_failover_breaks_rule_c() {
     });
 }
 
-/// The test hands the output back to the marginal board each time.
+/// The other boards give the output back to the marginal one each time.
 #[test]
 fn a_marginal_board_that_keeps_its_place_breaks_rule_d() {
-    let (machine, [marginal, ..]) = calm();
-    assert_breaks('D', &machine, || {
+    let saboteur = Saboteur::new(SETTINGS);
+    let (machine, [marginal, others @ ..]) = (&saboteur.machine, roles(&saboteur.machine));
+    assert_breaks('D', machine, || {
         machine.expect_recurrence(FieldFault::FailedCheck(marginal));
         for _ in 0..3 {
             machine.inject(FieldFault::FailedCheck(marginal), seconds(3));
             machine.run_for(seconds(8));
-            machine.run_task(roles(&machine)[0], async |handle| handle.hand_over().await).unwrap();
-            machine.run_for(seconds(5));
+            saboteur.disable(&others, seconds(8));
         }
     });
 }
@@ -229,8 +229,8 @@ fn a_marginal_board_that_keeps_its_place_breaks_rule_d() {
 fn a_halt_breaks_rule_e() {
     let (machine, [_, standby, other]) = calm();
     assert_breaks('E', &machine, || {
-        machine.set_jumper(standby, other as u8);
         machine.replace(standby);
+        machine.set_jumper(standby, other as u8);
         machine.run_for(seconds(10));
     });
 }
@@ -251,7 +251,7 @@ fn endless_handovers_break_rule_f() {
 
 #[test]
 fn wrong_calls_are_named() {
-    let blank = crate::controller::blank(SETTINGS, 1);
+    let blank = blank(SETTINGS, 1);
     assert_found(&["needs an active board"], || _ = blank.check_availability(|| {}));
     assert_found(&["no board has been active"], || blank.run_with_faults(1, seconds(1)));
     assert_found(&["there is no board 3"], || blank.inject(FieldFault::Stall(3), seconds(1)));

@@ -25,7 +25,7 @@ const STM32G0: Chip = (FlashTiming::STM32G0, Some(ms(500)));
 const FRAM: Chip = (flash(Duration(100), Duration::ZERO), Some(ms(300)));
 const NRF52: Chip = (flash(Duration(2624), ms(85)), Some(ms(700)));
 const RP2040: Chip = (flash(ms(3), ms(400)), Some(ms(2300)));
-const STM32F4: Chip = (flash(ms(1), ms(1000)), Some(ms(5300)));
+pub(super) const STM32F4: Chip = (flash(ms(1), ms(1000)), Some(ms(5300)));
 const SEPARATE_BANK: Chip = (FlashTiming::STM32G4.in_separate_bank(), None);
 
 const fn flash(write: Duration, erase: Duration) -> FlashTiming {
@@ -110,6 +110,9 @@ impl Variant {
             machine.set_apply_time(Duration(timeout.0 / 100));
         }
         self.preferred.into_iter().for_each(|board| machine.prefer_leader(board));
+        // The frequent commands are intended.
+        machine.allow_flash_wear();
+        machine.run_for(timeout.times(4));
         machine.commission();
         machine.run_for(timeout.times(20));
         machine.run_until(|| machine.active().is_some());
