@@ -54,22 +54,12 @@ typedef struct {
     library_t libraries[MAX_BOARDS]; /* until each board is updated */
     bool is_watched;                 /* the boards send health frames, and the trace has the bus */
 
-    /* What it also draws for the controller. */
-    bool has_pin, has_service;
-    bool has_own_inputs; /* each board gets a status frame of its own */
-    uint8_t device_bus;
-    uint32_t input_timeout_us;
-    uint64_t commissioning_us; /* before the calm start */
-    uint8_t rust_boards;       /* one bit for each */
-
     /* What happens in a run. */
     quoring_rig_t *rig;
     FILE *trace;         /* or NULL */
     uint8_t last_active; /* or QUORING_NO_NODE */
     bool sees_failed_sensor[MAX_BOARDS];
     bool is_actuator_broken;
-    bool lacks_input[MAX_BOARDS];
-    bool is_input_slow, is_input_late;
     bool is_updated[MAX_BOARDS];
     unsigned long good_frames, bad_frames;
 } machine_t;
@@ -93,59 +83,26 @@ bool is_command_due(void);
 void trace_events(uint8_t id, quoring_t *node);
 void hear_in_actuator(void *context, const quoring_can_frame_t *frame, uint8_t flags, uint64_t now_us);
 
-/* ---- The firmware: a program links own_loop.c or controller/product.c ------------------------ */
+/* ---- own_loop.c ------------------------------------------------------------------------------ */
 
 /* Returns a simulator with the variables and devices of the firmware. */
 quoring_rig_t *new_rig(quoring_rig_config_t *config);
 void boot_firmware(uint8_t id, quoring_config_t *config);
-void spend_in_apply(uint64_t us);
-/* Runs the simulator until calm_start_us(). Returns NULL, or the failure that has stopped it. */
-const char *start_machine(void);
 void print_firmware(void);
-
-/* ---- own_loop.c ------------------------------------------------------------------------------ */
-
 /* Lets some boards run the last release, but not all. */
 void mix_libraries(uint64_t *stream);
-
-/* ---- controller/product.c -------------------------------------------------------------------- */
-
-/* What the actuator sees of the output after the calm start: the sums of all runs, for a timeout of
- * 0.5 s. */
-typedef struct {
-    unsigned gaps;
-    uint64_t us;
-} downtime_t;
-
-extern downtime_t downtime;
-
-/* The controllers of a machine. The Rust controller always has the service, and only CAN links. So
- * except with C_BOARDS, each machine has the service, a second bus replaces a gateway, and a dying
- * board replaces a lagging gateway. */
-typedef enum { C_BOARDS, RUST_BOARDS, MIXED_BOARDS } boards_t;
-
-extern boards_t boards;
-
-/* Draws the machine, its product and its faults. */
-void draw_product(uint64_t seed);
 
 /* ---- faults.c -------------------------------------------------------------------------------- */
 
 typedef enum {
     NONE, DIES, RESETS, BROWNS_OUT, STALLS, OWN_SENSOR, LOOSE_PLUG, BAD_SENDER, BAD_RECEIVER, SPARKS, SHORTED_BUS,
-    SHARED_SENSOR, BROKEN_ACTUATOR, LAGGING_GATEWAY, UPDATES,
-    /* Only the controller meets these. */
-    OWN_INPUT, SHARED_INPUT, SLOW_INPUT, LATE_INPUT, CUT_BUS, KINDS,
-    KINDS_OF_OWN_LOOP = OWN_INPUT
+    SHARED_SENSOR, BROKEN_ACTUATOR, LAGGING_GATEWAY, UPDATES, KINDS
 } kind_t;
 
-/* Draws the faults of a run from the first `kinds`, and adds to the machine what they need. */
-void draw_faults(uint64_t *stream, kind_t kinds);
-/* Call it after draw_faults(). Gives the machine a second bus in place of its gateway. */
-void replace_gateway(void);
+/* Draws the faults of a run, and adds to the machine what they need. */
+void draw_faults(uint64_t *stream);
 /* Returns the only fault of the run, or KINDS if it has several. */
 kind_t only_fault(void);
-bool has_fault(kind_t kind);
 const char *name_of(kind_t kind);
 void print_faults(void);
 /* Returns the end of the fault-free startup phase. */
@@ -168,20 +125,18 @@ void print_run(uint64_t seed, const quoring_rig_verdict_t *verdict);
 
 /* ---- seeds.c --------------------------------------------------------------------------------- */
 
-/* Runs these seeds of a firmware, which is "own loop" or the name of the boards. Prints each run that
- * breaks a rule, and a table. Returns whether all of them pass. */
-bool run_seeds(const char *firmware, void (*draw)(uint64_t seed), uint64_t first, uint64_t count, FILE *trace);
+/* Prints each run that breaks a rule, and a table. Returns whether all of them pass. */
+bool run_seeds(void (*draw)(uint64_t seed), uint64_t first, uint64_t count, FILE *trace);
 
 /* ---- expected_failures.c --------------------------------------------------------------------- */
 
 typedef struct {
-    const char *firmware; /* as for run_seeds() */
     uint64_t seed;
-    char rule;            /* the only one that the run may break */
-    const char *limit;    /* the known limit, in words */
+    char rule;         /* the only one that the run may break */
+    const char *limit; /* the known limit, in words */
 } expected_failure_t;
 
 /* Returns NULL if the seed is expected to pass. */
-const expected_failure_t *expected_failure_of(const char *firmware, uint64_t seed);
+const expected_failure_t *expected_failure_of(uint64_t seed);
 
 #endif

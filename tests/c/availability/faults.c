@@ -37,13 +37,6 @@ static const struct {
     [BROKEN_ACTUATOR] = {"broken actuator", OF_ALL_BOARDS, QUORING_FAULT_SENSOR, {2000, 60000}, {2000, 20000}},
     [LAGGING_GATEWAY] = {"lagging gateway", OF_ALL_BOARDS, QUORING_FAULT_LAG, {5000, 120000}, {2000, 20000}},
     [UPDATES] = {"updates", OF_ANY_BOARD, QUORING_FAULT_POWER, {200, 2000}, {100, 5000}},
-    [OWN_INPUT] = {"own input", OF_A_MARGINAL_BOARD, QUORING_FAULT_SENSOR, {200, 10000}, {300, 20000}},
-    [SHARED_INPUT] = {"shared input", OF_ALL_BOARDS, QUORING_FAULT_SENSOR, {200, 10000}, {2000, 20000}},
-    /* Some frames come just before the timeout of the input, or just after it. */
-    [SLOW_INPUT] = {"slow input", OF_ALL_BOARDS, QUORING_FAULT_SENSOR, {5000, 60000}, {2000, 20000}},
-    [LATE_INPUT] = {"late input", OF_ALL_BOARDS, QUORING_FAULT_SENSOR, {5000, 60000}, {2000, 20000}},
-    /* A board loses the bus of the device, and keeps the other one. */
-    [CUT_BUS] = {"cut bus", OF_A_MARGINAL_BOARD, QUORING_FAULT_LINK, {200, 10000}, {300, 20000}},
 };
 
 /* Each fault has its own stream of random numbers, so that all library versions get the same
@@ -103,42 +96,24 @@ static void draw_last_cut(uint64_t *stream)
     run_end = last_cut->next + scaled(15 * SECOND);
 }
 
-void draw_faults(uint64_t *stream, kind_t kinds)
+void draw_faults(uint64_t *stream)
 {
     unsigned count = qrig_draw(stream, 5) < 3 ? 1 : qrig_draw(stream, 3) ? 2 : MAX_FAULTS;
     last_cut = faults + count;
-    faults_end = machine.commissioning_us + scaled(FAULTS_US);
+    faults_end = scaled(FAULTS_US);
     lag_us = draw_time(stream, (range_ms_t){100, 6000});
     for (fault_t *fault = faults; fault < last_cut; fault++) {
-        kind_t kind = count == 1 ? qrig_draw(stream, kinds) : 1 + qrig_draw(stream, kinds - 1);
+        kind_t kind = count == 1 ? qrig_draw(stream, KINDS) : 1 + qrig_draw(stream, KINDS - 1);
         if (kind == LAGGING_GATEWAY && machine.has_separate_bank) kind = DIES;
         *fault = draw_fault(stream, kind);
         if (KIND[kind].rig_fault == QUORING_FAULT_SENSOR) machine.sets_fitness = true;
-        if (kind == CUT_BUS && machine.links == ONE_BUS) machine.links = TWO_BUSES;
         if (kind == LAGGING_GATEWAY) machine.links = BUS_AND_GATEWAY;
-        if (KIND[kind].reach == OF_A_MARGINAL_BOARD) faults_end = machine.commissioning_us + scaled(MARGINAL_FAULTS_US);
+        if (KIND[kind].reach == OF_A_MARGINAL_BOARD) faults_end = scaled(MARGINAL_FAULTS_US);
     }
     draw_last_cut(stream);
 }
 
-void replace_gateway(void)
-{
-    machine.links = TWO_BUSES;
-    for (fault_t *fault = faults; fault < last_cut; fault++) {
-        uint64_t stream = fault->stream;
-        if (fault->kind == LAGGING_GATEWAY) *fault = draw_fault(&stream, DIES);
-    }
-}
-
 kind_t only_fault(void) { return last_cut == faults + 1 ? faults[0].kind : KINDS; }
-
-bool has_fault(kind_t kind)
-{
-    for (const fault_t *fault = faults; fault < last_cut; fault++) {
-        if (fault->kind == kind) return true;
-    }
-    return false;
-}
 
 const char *name_of(kind_t kind) { return KIND[kind].name; }
 
@@ -149,7 +124,7 @@ void print_faults(void)
     }
 }
 
-uint64_t calm_start_us(void) { return machine.commissioning_us + scaled(CALM_START_US); }
+uint64_t calm_start_us(void) { return scaled(CALM_START_US); }
 
 /* ---- Fault injection ------------------------------------------------------------------------- */
 
@@ -176,36 +151,18 @@ static void set_faults_of_board(uint8_t id)
     quoring_rig_transceiver(rig, id, error_percent(acting(BAD_SENDER, id)));
     quoring_rig_receiver(rig, id, error_percent(acting(BAD_RECEIVER, id)));
     machine.sees_failed_sensor[id] = acting(OWN_SENSOR, id) || acting(SHARED_SENSOR, QUORING_NO_NODE);
-    machine.lacks_input[id] = acting(OWN_INPUT, id) || acting(SHARED_INPUT, QUORING_NO_NODE);
-    quoring_rig_expect_unfit(rig, id, acting(OWN_INPUT, id));
-}
-
-/* A link has one fault at a time, so the last one here wins. */
-static void set_fault_of_link(uint8_t link)
-{
-    uint8_t victim = QUORING_NO_NODE, fault = QUORING_LINK_WORKS;
-    for (uint8_t id = 0; id < machine.boards; id++) {
-        if (link == machine.device_bus && acting(CUT_BUS, id)) victim = id, fault = QUORING_LINK_CUT;
-    }
-    if (link == QUORING_FIRST_LINK && acting(SHORTED_BUS, QUORING_NO_NODE)) victim = QUORING_NO_NODE, fault = QUORING_LINK_SHORTED;
-    quoring_rig_link(machine.rig, link, victim, fault);
 }
 
 static void set_faults(void)
 {
     quoring_rig_t *rig = machine.rig;
     const uint8_t all = QUORING_NO_NODE;
-    set_fault_of_link(QUORING_FIRST_LINK);
-    if (machine.links == TWO_BUSES) set_fault_of_link(QUORING_SECOND_LINK);
+    quoring_rig_link(rig, QUORING_FIRST_LINK, all, acting(SHORTED_BUS, all) ? QUORING_LINK_SHORTED : QUORING_LINK_WORKS);
     quoring_rig_sensor(rig, all, !acting(SHARED_SENSOR, all));
     quoring_rig_sparks(rig, acting(SPARKS, all) ? NEVER : 0);
     quoring_rig_lag(rig, acting(LAGGING_GATEWAY, all) ? lag_us : 0);
     machine.is_actuator_broken = acting(BROKEN_ACTUATOR, all);
-    machine.is_input_slow = acting(SLOW_INPUT, all);
-    machine.is_input_late = acting(LATE_INPUT, all);
-    /* A slow input is too late for a board that misses one of its frames in an erase. */
-    bool is_input_bad = acting(SHARED_INPUT, all) || machine.is_input_slow || machine.is_input_late;
-    quoring_rig_expect_unfit(rig, all, is_input_bad || machine.is_actuator_broken);
+    quoring_rig_expect_unfit(rig, all, machine.is_actuator_broken);
     for (uint8_t id = 0; id < machine.boards; id++) set_faults_of_board(id);
 }
 

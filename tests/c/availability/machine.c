@@ -1,4 +1,4 @@
-/* The machine under test: its boards, what all firmware shares, and an actuator. */
+/* The machine under test: its boards, their state, and an actuator. */
 #include "availability.h"
 #include "quoring_witness.h"
 #include "rig_parts.h"
@@ -43,7 +43,7 @@ static size_t apply(void *context, const void *command, size_t size, uint8_t *re
 {
     (void)context, (void)command, (void)size, (void)response;
     commands++;
-    if (machine.applies_slowly) spend_in_apply(scaled(SLOW_APPLY_US));
+    if (machine.applies_slowly) quoring_rig_spend(scaled(SLOW_APPLY_US));
     return 0;
 }
 

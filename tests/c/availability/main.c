@@ -17,7 +17,7 @@ static bool is_watched;
 static void draw_run(uint64_t seed)
 {
     uint64_t stream = draw_machine(seed);
-    draw_faults(&stream, KINDS_OF_OWN_LOOP);
+    draw_faults(&stream);
     machine.is_watched = is_watched;
     if (is_watched || machine.has_separate_bank) return;
     if (qrig_draw(&stream, 10) == 0) mix_libraries(&stream);
@@ -33,7 +33,7 @@ int main(int count, char **words)
     is_watched = strcmp(words[3], "bus") == 0;
     FILE *trace = is_watched || strcmp(words[3], "trace") == 0 ? stdout : NULL;
     uint64_t first = strtoull(words[2], NULL, 10), seeds = trace ? 1 : strtoull(words[3], NULL, 10);
-    if (run_seeds("own loop", draw_run, first, seeds, trace)) return 0;
+    if (run_seeds(draw_run, first, seeds, trace)) return 0;
     if (!trace) printf("To see a run: SEEDS='NUMBER trace' tests/c/check availability\n");
     return 1;
 }

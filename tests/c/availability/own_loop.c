@@ -17,8 +17,6 @@ void boot_firmware(uint8_t id, quoring_config_t *config)
     use_library(id, machine.is_updated[id] ? TESTED : machine.libraries[id]);
 }
 
-void spend_in_apply(uint64_t us) { quoring_rig_spend(us); }
-
 static void drive(quoring_t *node)
 {
     uint64_t now = quoring_rig_time_us(machine.rig);
@@ -74,8 +72,6 @@ quoring_rig_t *new_rig(quoring_rig_config_t *config)
     if (machine.sends_frames) quoring_rig_add_device(rig, &actuator);
     return rig;
 }
-
-const char *start_machine(void) { return quoring_rig_run(machine.rig, calm_start_us(), 0); }
 
 void print_firmware(void)
 {

@@ -9,7 +9,7 @@ quoring_rig_verdict_t run(uint64_t seed, FILE *trace)
 {
     build_machine(seed, trace);
     quoring_rig_t *rig = machine.rig;
-    const char *stop = start_machine();
+    const char *stop = quoring_rig_run(rig, calm_start_us(), 0);
     if (!stop && machine.last_active == QUORING_NO_NODE) {
         return (quoring_rig_verdict_t){.failure = "nobody drives after the first start", .broken = RULE('H')};
     }

@@ -50,7 +50,7 @@ static void print_table(const row_t rows[ROWS])
     }
 }
 
-bool run_seeds(const char *firmware, void (*draw)(uint64_t seed), uint64_t first, uint64_t count, FILE *trace)
+bool run_seeds(void (*draw)(uint64_t seed), uint64_t first, uint64_t count, FILE *trace)
 {
     bool all_pass = true;
     row_t rows[ROWS] = {{0}};
@@ -62,7 +62,7 @@ bool run_seeds(const char *firmware, void (*draw)(uint64_t seed), uint64_t first
         draw_seed(seed, draw);
         quoring_rig_verdict_t verdict = run(seed, trace);
         /* With health frames, a seed gives another run. */
-        const expected_failure_t *expected = machine.is_watched ? NULL : expected_failure_of(firmware, seed);
+        const expected_failure_t *expected = machine.is_watched ? NULL : expected_failure_of(seed);
         if (verdict.broken || expected || trace) print_run(seed, &verdict);
         all_pass &= passes(&verdict, expected);
         add_run(&rows[machine.is_mixed ? MIXED : (int)only_fault()], &verdict);
