@@ -30,6 +30,7 @@
 //! | to test | call |
 //! |---|---|
 //! | a product on a `Controller`, with its bus, sensors and buttons | `Machine` |
+//! | its availability under random field faults | `Machine::check_availability` |
 //! | an application, with faults that you choose | [`Cluster`] |
 //! | an application, with thousands of random faults | `quoring_sim::check` |
 //! | a firmware update that changes a typed state | `check_typed_update` |

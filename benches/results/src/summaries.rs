@@ -25,7 +25,7 @@ const COPIES: [&str; 8] = [
 ];
 
 /// The row of the failover report that the README quotes.
-const IDLE_BUS: &str = "500 kbit/s, idle | C, separate bank";
+const IDLE_BUS: &str = "500 kbit/s, idle | separate bank";
 
 type Table = Vec<Vec<String>>;
 
@@ -145,7 +145,7 @@ fn failover() -> Result<Table> {
     let mut table = vec![row("bus and location of the log", columns)];
     for bus in ["500 kbit/s, idle", "500 kbit/s, half full", "CAN FD, idle"] {
         for bank in ["separate bank", "shared bank"] {
-            let cells = columns.map(|column| cell("failover", &format!("{bus} | C, {bank}"), column));
+            let cells = columns.map(|column| cell("failover", &format!("{bus} | {bank}"), column));
             table.push(row(&format!("{bus}, {bank}"), cells.into_iter().collect::<Result<Vec<_>>>()?));
         }
     }

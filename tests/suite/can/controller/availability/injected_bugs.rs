@@ -1,61 +1,50 @@
-use super::*;
-use quoring::Planted::*;
+//! The search finds bugs in the core that cost availability.
+
+use std::panic::catch_unwind;
+
+use quoring::Planted;
+use quoring_kit::{any_seed, short_or_full};
+
+use super::variant::Variant;
+use super::{SHORT_RUN, run};
+
+const LAST_SEED: u64 = 100;
+
+fn breaks_rule(variant: Variant) -> bool {
+    let panic = catch_unwind(|| run(&variant, SHORT_RUN)).err();
+    panic.and_then(|panic| panic.downcast::<String>().ok()).is_some_and(|text| text.contains("is broken"))
+}
+
+fn assert_finds(bug: Planted) {
+    let needs_control_run = short_or_full(false, true);
+    let shows = |seed| {
+        let variant = Variant::draw(seed);
+        breaks_rule(Variant { bug: Some(bug), ..variant }) && !(needs_control_run && breaks_rule(variant))
+    };
+    assert!(any_seed(&format!("{bug:?} under field faults"), LAST_SEED, shows), "no seed shows {bug:?}");
+}
+
 #[test]
-fn scan() {
-    let Ok(list) = env::var("BUGS") else { return };
-    std::panic::set_hook(Box::new(|_| {}));
-    for bug in [
-        StayAfterLapse,
-        ForgetLapses,
-        PauseForCleanNode,
-        HandBackAtOnce,
-        EndLeaseInRenewal,
-        EndLeaseInChange,
-        StepDownInErase,
-        SkipHeartbeats,
-        CampaignLate,
-        AcknowledgeLate,
-        LongBackoff,
-        RequestVotesOnce,
-        RequestPreVotesOnce,
-        RepeatRoundsLate,
-        AlwaysGiveWay,
-        NeverRetry,
-        KeepLease,
-        ForgetLease,
-        HandOverEarly,
-        ReleaseBeforeTimer,
-        ReleaseWhileCareful,
-        KeepRelease,
-        ResignDuringLease,
-        ForgetWitnessLease,
-        SkipPromises,
-        StaleLease,
-        VoteTwice,
-        VoteForOlderLog,
-        SkipRestore,
-        CommitUnmatched,
-        SkipConsistencyCheck,
-        AlwaysTruncate,
-        AcknowledgeUnflushed,
-        PurgeUncovered,
-        StayBusy,
-        AskLeaderOnce,
-        AbandonSnapshot,
-    ] {
-        if list == "ids" {
-            println!("{bug:?} {}", bug as u32 + 1);
-            continue;
-        }
-        if !list.split(' ').any(|it| it == format!("{bug:?}")) {
-            continue;
-        }
-        let found = seeds().into_iter().find_map(|seed| {
-            let variant = Variant { bug: Some(bug), ..Variant::draw(seed) };
-            let e = catch_unwind(|| run(&variant, short_or_full(SHORT_RUN, LONG_RUN))).err()?;
-            catch_unwind(|| run(&Variant::draw(seed), short_or_full(SHORT_RUN, LONG_RUN))).ok()?;
-            Some((seed, e.downcast::<String>().map(|s| s.lines().take(2).collect::<String>()).ok()))
-        });
-        println!("{bug:?}: {found:?}");
-    }
+fn an_immediate_handback_to_a_marginal_board_is_found() {
+    assert_finds(Planted::HandBackAtOnce);
+}
+
+#[test]
+fn a_lease_that_ends_in_a_renewal_is_found() {
+    assert_finds(Planted::EndLeaseInRenewal);
+}
+
+#[test]
+fn missing_heartbeats_are_found() {
+    assert_finds(Planted::SkipHeartbeats);
+}
+
+#[test]
+fn a_pre_vote_that_is_never_repeated_is_found() {
+    assert_finds(Planted::RequestPreVotesOnce);
+}
+
+#[test]
+fn a_lease_that_outlasts_a_transfer_is_found() {
+    assert_finds(Planted::KeepLease);
 }

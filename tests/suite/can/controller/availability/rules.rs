@@ -51,6 +51,18 @@ fn assert_breaks(rule: char, machine: &Machine<Pump>, scenario: impl FnOnce()) {
 }
 
 #[test]
+fn a_product_with_command_inputs_passes_under_random_faults() {
+    let (machine, seed) = (blank(SETTINGS, 1), 1);
+    // ANCHOR: random
+    machine.commission();
+    let timeout = machine.election_timeout();
+    machine.run_for(timeout.times(20)); // until the startup has settled
+    machine.check_availability(|| machine.run_with_faults(seed, timeout.times(240)));
+    // ANCHOR_END: random
+    machine.run_until_ready();
+}
+
+#[test]
 fn a_failover_is_one_avoidable_gap() {
     let (machine, [active, ..]) = calm();
     let result = machine.check_availability(|| {

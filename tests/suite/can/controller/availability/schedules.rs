@@ -29,7 +29,8 @@ fn inject_until(machine: &Machine<Pump>, fault: FieldFault, mut condition: impl 
 /// just after an election, but the new leader has lost the device's bus, and hands over too late.
 #[test]
 fn an_unhealthy_new_leader_delays_the_failover_if_all_boards_have_a_penalty() {
-    let variant = Variant { chip: STM32F4, has_second_bus: true, preferred: Some(1), input_timeout: 2, ..Variant::PLAIN };
+    let variant =
+        Variant { chip: STM32F4, has_second_bus: true, preferred: Some(1), input_timeout: 2, ..Variant::PLAIN };
     let machine = variant.start();
     let timeout = machine.election_timeout();
     let scenario = || {
