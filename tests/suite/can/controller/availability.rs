@@ -18,9 +18,9 @@ use quoring_kit::short_or_full;
 
 use self::variant::{SEPARATE_BANK_SEEDS, Variant};
 
-/// For how many election timeouts the faults come and go.
-const SHORT_RUN: u32 = 240;
-const LONG_RUN: u32 = 1200;
+/// Together, these have five boards, a witness, two buses, a key, a preferred board and a separate
+/// bank.
+const QUICK_SEEDS: [u64; 3] = [7, 8, SEPARATE_BANK_SEEDS + 3];
 
 #[test]
 fn random_field_faults_break_no_rule() {
@@ -28,7 +28,7 @@ fn random_field_faults_break_no_rule() {
     let seeds = seeds();
     for &seed in &seeds {
         let variant = Variant::draw(seed);
-        match catch_unwind(|| run(&variant, short_or_full(SHORT_RUN, LONG_RUN))) {
+        match catch_unwind(|| run(&variant)) {
             Ok((availability, timeout)) => {
                 gaps += availability.gaps;
                 downtime += availability.downtime.0 as f64 / timeout.0 as f64;
@@ -47,8 +47,8 @@ fn random_field_faults_break_no_rule() {
 
 fn seeds() -> Vec<u64> {
     let Ok(range) = env::var("SEEDS") else {
-        let (shared_bank, separate_bank) = short_or_full((12, 3), (400, 5));
-        return (1..=shared_bank).chain(SEPARATE_BANK_SEEDS + 1..=SEPARATE_BANK_SEEDS + separate_bank).collect();
+        let long = (1..=400).chain(SEPARATE_BANK_SEEDS + 1..=SEPARATE_BANK_SEEDS + 5);
+        return short_or_full(QUICK_SEEDS.to_vec(), long.collect());
     };
     let numbers = range.split_once(' ').and_then(|(first, count)| first.parse().ok().zip(count.parse().ok()));
     let (first, count): (u64, usize) = numbers.expect("SEEDS is the first seed and the count, such as '1001 300'");
@@ -56,10 +56,11 @@ fn seeds() -> Vec<u64> {
 }
 
 /// Runs a machine under its seed's faults. Returns the gaps, and the election timeout.
-fn run(variant: &Variant, timeouts: u32) -> (Availability, Duration) {
+fn run(variant: &Variant) -> (Availability, Duration) {
     let machine = variant.start();
     let timeout = machine.election_timeout();
-    let availability = machine.check_availability(|| machine.run_with_faults(variant.seed, timeout.times(timeouts)));
+    let availability =
+        machine.check_availability(|| machine.run_with_faults(variant.seed, timeout.times(variant.fault_time)));
     variant.assert_outputs_return(&machine);
     (availability, timeout)
 }

@@ -1,11 +1,11 @@
 //! Explicit fault schedules, which random runs have led to.
 
-use quoring::Duration;
 use quoring::testing::{FieldFault, Machine};
+use quoring::{Duration, Planted};
 use quoring_core::Role;
 use quoring_kit::assert_found;
 
-use super::variant::{STM32F4, Variant};
+use super::variant::{FRAM, STM32F4, Variant};
 use crate::controller::Pump;
 
 fn leader(machine: &Machine<Pump>) -> Option<usize> {
@@ -45,4 +45,24 @@ fn an_unhealthy_new_leader_delays_the_failover_if_all_boards_have_a_penalty() {
     };
     assert_found(&["rule C is broken"], || _ = machine.check_availability(scenario));
     variant.assert_outputs_return(&machine);
+}
+
+/// The preferred board browns out whenever it becomes active.
+#[test]
+fn a_marginal_board_gets_the_output_back_only_a_few_times() {
+    let check = |bug| {
+        let machine = Variant { chip: FRAM, preferred: Some(0), input_timeout: 4, bug, ..Variant::PLAIN }.start();
+        let timeout = machine.election_timeout();
+        machine.check_availability(|| {
+            machine.expect_recurrence(FieldFault::PowerLoss(0));
+            for _ in 0..200 {
+                if machine.active() == Some(0) {
+                    machine.inject(FieldFault::PowerLoss(0), timeout);
+                }
+                machine.run_for(timeout);
+            }
+        })
+    };
+    check(None);
+    assert_found(&["rule D is broken"], || _ = check(Some(Planted::HandBackAtOnce)));
 }

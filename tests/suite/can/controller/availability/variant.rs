@@ -12,6 +12,10 @@ use crate::controller::{Command, Control, HEALTH, KEY, MACHINE_ID, Pump};
 /// From this seed on, the log is in a separate bank, and the timeouts are derived.
 pub(super) const SEPARATE_BANK_SEEDS: u64 = 1_000_000;
 
+/// In election timeouts. Only a long run exhausts the gaps that a marginal board may cause.
+const SHORT_RUN: u32 = 240;
+pub(super) const LONG_RUN: u32 = 1200;
+
 const BUS: CanConfig = CanConfig::standard(0x680, 500_000);
 const FRAMES_PER_INPUT_TIMEOUT: u64 = 5;
 /// In percent. The product's frames are frequent, because their periods scale with the timeout.
@@ -22,7 +26,7 @@ const FOREIGN_LOAD: u8 = 35;
 type Chip = (FlashTiming, Option<Duration>);
 
 const STM32G0: Chip = (FlashTiming::STM32G0, Some(ms(500)));
-const FRAM: Chip = (flash(Duration(100), Duration::ZERO), Some(ms(300)));
+pub(super) const FRAM: Chip = (flash(Duration(100), Duration::ZERO), Some(ms(300)));
 const NRF52: Chip = (flash(Duration(2624), ms(85)), Some(ms(700)));
 const RP2040: Chip = (flash(ms(3), ms(400)), Some(ms(2300)));
 pub(super) const STM32F4: Chip = (flash(ms(1), ms(1000)), Some(ms(5300)));
@@ -53,6 +57,8 @@ pub(super) struct Variant {
     pub(super) preferred: Option<usize>,
     /// In halves of the election timeout.
     pub(super) input_timeout: u64,
+    /// For how many election timeouts the faults come and go.
+    pub(super) fault_time: u32,
     pub(super) bug: Option<Planted>,
 }
 
@@ -71,6 +77,7 @@ impl Variant {
         applies_slowly: false,
         preferred: None,
         input_timeout: 1,
+        fault_time: SHORT_RUN,
         bug: None,
     };
 
@@ -92,6 +99,7 @@ impl Variant {
             applies_slowly: random.one_in(4),
             preferred: random.one_in(4).then(|| random.below(2)),
             input_timeout: 1 << random.below(3),
+            fault_time: if seed % 4 == 2 { LONG_RUN } else { SHORT_RUN },
             bug: None,
         }
     }
