@@ -54,9 +54,12 @@ impl<S> Machine<S> {
     /// Fills this percentage of a bus with frames of the highest priority, at random times.
     #[track_caller]
     pub fn add_foreign_traffic(&self, bus: usize, percent: u8) {
+        if percent == 0 {
+            return;
+        }
         let (bus, clock, mut random) = (self.bus(bus), self.executor.clock(), Random::from_any(self.cabinet.random()));
         self.executor.spawn(async move {
-            while percent > 0 {
+            loop {
                 let frame = CanFrame::new(standard(FOREIGN_ID), &random.bytes(8));
                 let mean = nanoseconds(&frame, Format::Classic, bus.bit_rate) / 10 / u64::from(percent);
                 bus.inject(frame);

@@ -84,7 +84,10 @@ impl Peripherals {
     pub(super) fn spend_on_entries(&self, status: &Status) {
         let Some(before) = self.slot().observed.get().and_then(|seen| seen.status) else { return };
         let entries = status.applied.0.saturating_sub(before.applied.max(status.snapshot).0);
-        self.chip.spend(Duration(self.cabinet.bench.apply_time.get().0 * entries));
+        let time = Duration(self.cabinet.bench.apply_time.get().0 * entries);
+        self.chip.spend(time);
+        // A product with a slow `apply` has a longer watchdog.
+        self.chip.fed_at.update(|fed_at| fed_at + time);
     }
 
     /// Waits for the end of an injected stall, during which the watchdog is off.

@@ -8,7 +8,7 @@ use quoring_kit::{any_seed, short_or_full};
 use super::run;
 use super::variant::{LONG_RUN, Variant};
 
-const LAST_SEED: u64 = 400;
+const LAST_SEED: u64 = 1000;
 
 fn breaks_rule(variant: Variant) -> bool {
     let panic = catch_unwind(|| run(&variant)).err();

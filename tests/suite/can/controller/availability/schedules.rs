@@ -3,7 +3,7 @@
 use quoring::testing::{FieldFault, Machine};
 use quoring::{Duration, Planted};
 use quoring_core::Role;
-use quoring_kit::assert_found;
+use quoring_kit::{assert_found, ms};
 
 use super::variant::{FRAM, STM32F4, Variant};
 use crate::controller::Pump;
@@ -65,4 +65,20 @@ fn a_marginal_board_gets_the_output_back_only_a_few_times() {
     };
     check(None);
     assert_found(&["rule D is broken"], || _ = check(Some(Planted::HandBackAtOnce)));
+}
+
+/// A known limit in `rare-limits.md`. The successor has lost its input, but notices that only when
+/// the old board has given up the lease, so the gap outlasts that of a handover.
+#[test]
+fn a_successor_that_becomes_unhealthy_prolongs_a_handover() {
+    let machine = Variant::PLAIN.start();
+    let old = machine.active().unwrap();
+    let scenario = || {
+        machine.request_handover(old);
+        machine.run_for(ms(90));
+        machine.inject(FieldFault::MissingInputs((old + 1) % 3), ms(3000));
+        machine.run_for(ms(5000));
+    };
+    assert_found(&["rule B is broken"], || _ = machine.check_availability(scenario));
+    Variant::PLAIN.assert_outputs_return(&machine);
 }
