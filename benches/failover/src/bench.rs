@@ -29,7 +29,7 @@ const USUAL_COMMANDS: u32 = 10;
 const SNAPSHOT_WITHIN: Instant = Instant(120_000_000);
 
 thread_local! {
-    /// The heartbeat interval to set, or zero; then the one in force. `with_config` takes no closure.
+    /// The heartbeat interval to set, or zero. `with_config` takes no closure.
     static HEARTBEAT: Cell<Duration> = const { Cell::new(Duration::ZERO) };
     static HEARTBEAT_IN_FORCE: Cell<Duration> = const { Cell::new(Duration::ZERO) };
 }

@@ -34,7 +34,7 @@ impl Disturbance {
         self.has_burst || self.is_shorted
     }
 
-    /// Decides what becomes of a frame from the places `senders`, and lets its receivers count that.
+    /// Decides what becomes of a frame of these senders, and lets its receivers count that.
     pub(super) fn damage(
         &self,
         controllers: &mut [Option<BusController>; PLACES],

@@ -48,9 +48,9 @@ impl Recurrence {
 }
 
 impl<S> Machine<S> {
-    /// Runs for `time` under one to three [field faults](FieldFault), which `seed` chooses and which
-    /// come and go. Near the end, it also cuts the power of the active board. It then runs for up
-    /// to 90 more election timeouts, and returns with all its faults repaired.
+    /// Runs for `time` under one to three [field faults](FieldFault), which `seed` chooses and
+    /// which come and go. Near the end, it also cuts the power of the active board. It runs for up
+    /// to 90 election timeouts beyond `time`, and returns with all its faults repaired.
     ///
     /// The times of the faults scale with the election timeout. A `time` of 240 timeouts lets most
     /// of them recur. Call it in [`check_availability`](Self::check_availability).

@@ -67,18 +67,19 @@ fn a_marginal_board_gets_the_output_back_only_a_few_times() {
     assert_found(&["rule D is broken"], || _ = check(Some(Planted::HandBackAtOnce)));
 }
 
-/// A known limit in `rare-limits.md`. The successor has lost its input, but notices that only when
-/// the old board has given up the lease, so the gap outlasts that of a handover.
+/// A known limit in `rare-limits.md`. Of five boards, the successor loses its input while the old
+/// board waits for the end of its lease. After a gap of an election timeout, that board resumes.
 #[test]
 fn a_successor_that_becomes_unhealthy_prolongs_a_handover() {
-    let machine = Variant::PLAIN.start();
+    let variant = Variant { boards: 5, ..Variant::PLAIN };
+    let machine = variant.start();
     let old = machine.active().unwrap();
     let scenario = || {
         machine.request_handover(old);
-        machine.run_for(ms(90));
-        machine.inject(FieldFault::MissingInputs((old + 1) % 3), ms(3000));
+        machine.run_for(ms(70));
+        machine.inject(FieldFault::MissingInputs((old + 1) % 5), ms(3000));
         machine.run_for(ms(5000));
     };
     assert_found(&["rule B is broken"], || _ = machine.check_availability(scenario));
-    Variant::PLAIN.assert_outputs_return(&machine);
+    variant.assert_outputs_return(&machine);
 }
