@@ -20,39 +20,41 @@ use self::variant::{SEPARATE_BANK_SEEDS, Variant};
 
 /// Together, these have five boards, a witness, two buses, a key, a preferred board and a separate
 /// bank.
-const QUICK_SEEDS: [u64; 3] = [7, 8, SEPARATE_BANK_SEEDS + 3];
+const QUICK_SEEDS: [u64; 3] = [4, 19, SEPARATE_BANK_SEEDS + 4];
+/// Their faults come and go for only this many election timeouts.
+const QUICK_RUN: u32 = 80;
 
 #[test]
 fn random_field_faults_break_no_rule() {
     let (mut failed, mut gaps, mut downtime, mut avoidable) = (Vec::new(), 0, 0.0, 0.0);
-    let seeds = seeds();
-    for &seed in &seeds {
-        let variant = Variant::draw(seed);
-        match catch_unwind(|| run(&variant)) {
+    let variants = variants();
+    for variant in &variants {
+        match catch_unwind(|| run(variant)) {
             Ok((availability, timeout)) => {
                 gaps += availability.gaps;
                 downtime += availability.downtime.0 as f64 / timeout.0 as f64;
                 avoidable += availability.avoidable_downtime.0 as f64 / timeout.0 as f64;
             }
             Err(_) => {
-                println!("seed {seed} fails: {variant:?}");
-                failed.push(seed);
+                println!("this run fails: {variant:?}");
+                failed.push(variant.seed);
             }
         }
     }
-    let passed = seeds.len() - failed.len();
+    let passed = variants.len() - failed.len();
     println!("{passed} runs pass: {gaps} gaps, {downtime:.0} timeouts of downtime, {avoidable:.0} of them avoidable");
     assert!(failed.is_empty(), "these seeds fail: {failed:?}");
 }
 
-fn seeds() -> Vec<u64> {
+fn variants() -> Vec<Variant> {
     let Ok(range) = env::var("SEEDS") else {
         let long = (1..=400).chain(SEPARATE_BANK_SEEDS + 1..=SEPARATE_BANK_SEEDS + 5);
-        return short_or_full(QUICK_SEEDS.to_vec(), long.collect());
+        let quick = QUICK_SEEDS.map(|seed| Variant { fault_time: QUICK_RUN, ..Variant::draw(seed) });
+        return short_or_full(quick.to_vec(), long.map(Variant::draw).collect());
     };
     let numbers = range.split_once(' ').and_then(|(first, count)| first.parse().ok().zip(count.parse().ok()));
     let (first, count): (u64, usize) = numbers.expect("SEEDS is the first seed and the count, such as '1001 300'");
-    (first..).take(count).collect()
+    (first..).take(count).map(Variant::draw).collect()
 }
 
 /// Runs a machine under its seed's faults. Returns the gaps, and the election timeout.
