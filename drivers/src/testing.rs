@@ -30,6 +30,7 @@
 //! | to test | call |
 //! |---|---|
 //! | a product on a `Controller`, with its bus, sensors and buttons | `Machine` |
+//! | its availability under random field faults | `Machine::check_availability` |
 //! | an application, with faults that you choose | [`Cluster`] |
 //! | an application, with thousands of random faults | `quoring_sim::check` |
 //! | a firmware update that changes a typed state | `check_typed_update` |
@@ -61,9 +62,9 @@ pub use check_transport::check_transport;
 pub use cluster::{Cluster, TestNode, TestPlatform};
 pub use executor::{Client, Executor, VirtualClock};
 #[cfg(feature = "controller")]
+pub use machine::{Availability, FieldFault, Machine, SentFrame};
+#[cfg(feature = "controller")]
 #[doc(hidden)]
 pub use machine::{BoardObserver, NodeView, UsedBoard};
-#[cfg(feature = "controller")]
-pub use machine::{Machine, SentFrame};
 #[doc(hidden)]
 pub use random::Random;

@@ -62,7 +62,7 @@ static void hear_in_device(void *context, const quoring_can_frame_t *frame, uint
     if (frame->id == DRIVE_ID) memcpy(driven, frame->data, frame->size);
 }
 
-static void run(uint16_t frame, uint8_t size, const char *refusal)
+static void run_with(uint16_t frame, uint8_t size, const char *refusal)
 {
     quoring_rig_config_t config = {.size = sizeof config, .seed = 1, .nodes = 3, .boot = boot};
     config.can = (quoring_can_t){.first_id = 0x680, .bit_rate = 500000, .flags = QUORING_CAN_FD, .keeps_order = true};
@@ -79,9 +79,9 @@ static void run(uint16_t frame, uint8_t size, const char *refusal)
 int main(void)
 {
     const char *refusal = "the command input 0x302 on the first bus has commands above quoring_command_limit()";
-    run(128, 47, NULL);
-    run(128, 48, refusal);
-    run(144, BYTES, refusal);
-    run(160, BYTES, NULL);
+    run_with(128, 47, NULL);
+    run_with(128, 48, refusal);
+    run_with(144, BYTES, refusal);
+    run_with(160, BYTES, NULL);
     return 0;
 }
