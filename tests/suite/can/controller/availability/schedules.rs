@@ -67,7 +67,7 @@ fn a_marginal_board_gets_the_output_back_only_a_few_times() {
     assert_found(&["rule D is broken"], || _ = check(Some(Planted::HandBackAtOnce)));
 }
 
-/// A known limit in `rare-limits.md`. Of five boards, the successor loses its input while the old
+/// An open fault, which seed 18 finds. Of five boards, the successor loses its input while the old
 /// board waits for the end of its lease. After a gap of an election timeout, that board resumes.
 #[test]
 fn a_successor_that_becomes_unhealthy_prolongs_a_handover() {
