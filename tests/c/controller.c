@@ -32,7 +32,7 @@ static struct test {
     uint64_t wanted_pin_us;
 
     sent_t sent[2][0x800];
-    bool is_bus_full;
+    bool is_bus_full, is_input_on;
     uint64_t pin_end_us;
     uint32_t margin_us;      /* that the product subtracts and declares */
     uint32_t port_margin_us; /* the same for the port */
@@ -215,6 +215,25 @@ static void an_input_takes_only_its_own_frames(void)
     quoring_controller_hear_second(&(quoring_can_frame_t){INPUT_ID, 1, {2}}, 0);
     cycle();
     CHECK(test.seen.count == 1 && test.seen.data[0] == 2);
+}
+
+static size_t hear_during_poll(void *context, void *buffer, size_t size)
+{
+    (void)context, (void)buffer, (void)size;
+    if (test.is_input_on) hear(INPUT_ID, 1, 1, 0);
+    return 0;
+}
+
+static void a_frame_that_arrives_during_the_poll_has_its_age(void)
+{
+    new_board(3);
+    board->config.link.receive = hear_during_poll;
+    test.input = (quoring_input_t){.id = INPUT_ID, .size = 1};
+    quoring_add_input(&test.input);
+    start();
+    test.is_input_on = true;
+    cycle();
+    CHECK(test.seen.count > 0 && test.seen.data[0] == 1 && test.seen.age_us <= QUORING_CYCLE_US);
 }
 
 /* ---- Outputs, the pin, and fitness ----------------------------------------------------------- */
@@ -640,7 +659,7 @@ static void wrong_settings_are_named(void)
     REFUSES((qctl.binding.tables.outputs = NULL, board->config.lease_drift_ppm = 0), QUORING_E_TIMEOUTS, "a pin needs");
     REFUSES(test.input.id = 0x800, QUORING_E_TOO_LARGE, "needs QUORING_CAN_EXTENDED");
     REFUSES(add_twin(), QUORING_E_ARGUMENT, "have the frame 0x181");
-    REFUSES(test.input.id = HEALTH_ID + 15, QUORING_E_ARGUMENT, "0x33F on the first bus matches frames of the cluster or the service");
+    REFUSES(test.input.id = HEALTH_ID + 15, QUORING_E_ARGUMENT, "0x33F on the first bus matches frames of the cluster or maintenance");
     REFUSES(test.output.id = HEALTH_ID - 16, QUORING_E_ARGUMENT, "0x320 on the second bus matches");
     REFUSES(memset(&qctl, 0, sizeof qctl), QUORING_E_ARGUMENT, "call quoring_add_service()");
     REFUSES(board->config.election_timeout_us = 0, QUORING_E_TIMEOUTS, "set `election_timeout_us`");
@@ -750,6 +769,17 @@ static void wrong_inputs_are_named(void)
     CHECK(quoring_controller_warning().value >= 80 * MS && quoring_controller_warning().value <= 120 * MS);
     cycles(SECOND);
     SAYS(reason_text(), "the cable");
+}
+
+static void a_command_input_without_a_size_is_named(void)
+{
+    new_board(3);
+    test.keys[0] = (quoring_command_input_t){.id = INPUT_ID, .tag = 1};
+    quoring_add_command_input(&test.keys[0]);
+    start();
+    hear(INPUT_ID, 1, 1, 0);
+    cycle();
+    CHECK(quoring_controller_warning().kind == QUORING_WARNING_NO_SIZE && quoring_controller_warning().id == INPUT_ID);
 }
 
 static void wrong_outputs_are_named(void)
@@ -1053,6 +1083,7 @@ int main(void)
 {
     an_input_has_the_last_frame_with_its_count_and_age();
     an_input_takes_only_its_own_frames();
+    a_frame_that_arrives_during_the_poll_has_its_age();
     an_output_is_repeated_until_the_lease_ends();
     the_pin_ends_before_the_lease();
     the_lease_ends_soon_after_the_inputs_but_the_pin_not_before_them(want_pin, 0);
@@ -1074,6 +1105,7 @@ int main(void)
     for (int way = 0; way < 4; way++) the_port_gets_one_filter_for_all_pages_of_a_command_input(way / 2 ? 0x7F0 : 0, way % 2);
     a_frame_of_the_product_must_not_have_a_reserved_identifier();
     wrong_inputs_are_named();
+    a_command_input_without_a_size_is_named();
     wrong_outputs_are_named();
     a_slow_control_is_not_blamed_on_the_cable();
     the_bytes_of_the_service_are_those_of_the_manual();

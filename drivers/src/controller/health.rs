@@ -84,9 +84,9 @@ pub struct Checks {
     event_end: Instant,
     /// Until when the board is the last choice, because an output or input has failed.
     holdoff_until: Instant,
-    /// The last frame that was too short for an input, and when that warning ends.
-    short_frame: CycleWarning,
-    short_frame_end: Instant,
+    /// The warning about the last frame that was ignored, and when it ends.
+    ignored: CycleWarning,
+    ignored_end: Instant,
     progress: CommandFlow,
     entry_rate: EntryRate,
     /// One of the command inputs, and when the board has last been connected to their bus.
@@ -247,8 +247,8 @@ impl Checks {
 
     /// Returns the most important warning.
     pub fn warning(&self) -> CycleWarning {
-        let has_no_other = self.warning.kind == WarningKind::NONE && self.now < self.short_frame_end;
-        if has_no_other { self.short_frame } else { self.warning }
+        let has_no_other = self.warning.kind == WarningKind::NONE && self.now < self.ignored_end;
+        if has_no_other { self.ignored } else { self.warning }
     }
 
     /// Adds a warning to those of this cycle.
@@ -256,11 +256,11 @@ impl Checks {
         self.warning.add(warning);
     }
 
-    /// Warns of a short frame for an input that also gets frames of its size. It may be another
-    /// page that is meant to be dropped, so it hides no other warning.
-    pub(super) fn note_short_frame(&mut self, frame: FrameAddress, size: u8) {
-        self.short_frame = frame.warning(WarningKind::SHORT_FRAME, size.into());
-        self.short_frame_end = self.now + EVENT_WARNING;
+    /// Warns that a frame of this size, or its data, is ignored. That may be intended, as for
+    /// another page, so it hides no other warning.
+    pub fn note_ignored(&mut self, frame: FrameAddress, kind: WarningKind, size: u8) {
+        self.ignored = frame.warning(kind, size.into());
+        self.ignored_end = self.now + EVENT_WARNING;
     }
 
     /// Notes how long the poll of the node and the product's `control` have taken.

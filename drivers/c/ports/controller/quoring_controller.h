@@ -141,8 +141,9 @@ typedef struct quoring_pin {
 void quoring_add_pin(quoring_pin_t *pin);
 
 /* One of several deadlines of the state, on this board's clock. Give each timed output a timer, and
- * do not call quoring_local_deadline(), which then makes the board unhealthy. The `deadline` of
- * quoring_add_time() must still return the earliest one, so that `on_deadline` can remove it. */
+ * do not call quoring_local_deadline(), which makes the board unhealthy until its next reset. The
+ * `deadline` of quoring_add_time() must still return the earliest one, so that `on_deadline` can
+ * remove it. */
 typedef struct quoring_timer {
     /* Gets the context of `app`, and returns the deadline in cluster time; QUORING_NEVER or 0 for
      * none. */
@@ -160,6 +161,8 @@ typedef struct quoring_timer {
 void quoring_add_timer(quoring_timer_t *timer);
 
 /* ---- Commands from a tool --------------------------------------------------------------------
+ * Add the command inputs before quoring_controller_open().
+ *
  * The leader turns each frame of a command input into a command, even while no board is healthy.
  * Frames take effect at most once, and in bus order. The next leader handles the frames that arrive
  * during a failover. A frame is lost if the leader misses it or fails just then, so the tool must
@@ -320,9 +323,11 @@ quoring_t *quoring_controller_node(void);
  * required inputs would time out. */
 
 /* Define this if your code subtracts a margin from the end of the lease, as for a watchdog: in
- * `control`, in a custom port, or by asking quoring_may_drive() about a future time. Return the
- * largest one, and the lease is that much longer. If it is too small, the output can stay off. The
- * ports of this package declare their own margins. */
+ * `control`, in `send_until`, or by asking quoring_may_drive() about a future time. Return the
+ * largest one, and the lease is that much longer. If it is too small, the output can stay off.
+ *
+ * For a pin, add the margin to `release_us` instead of subtracting it in `drive_until`. Then the
+ * controller knows when the pin goes off. The ports of this package declare their own margins. */
 uint32_t quoring_port_margin_us(void);
 
 /* ---- In `main` ------------------------------------------------------------------------------- */
@@ -368,7 +373,7 @@ int quoring_controller_open_with(int (*start)(quoring_t **, void *, size_t, cons
  * quoring_controller_waits_for() names the fix.
  *
  * If `election_timeout_us` is 0, it calls quoring_derive_timeouts() for a bus load of 50 %. That
- * needs the port's flash timing, and a cluster on CAN without a witness. */
+ * needs the port's flash timing, a cluster on CAN without a witness, and a `heartbeat_us` of 0. */
 static inline int quoring_controller_open(const quoring_board_t *board, quoring_config_t *config, quoring_control_t *control)
 {
     return quoring_controller_open_with(quoring_start, board, config, control);
@@ -398,7 +403,7 @@ quoring_reason_t quoring_controller_reason(void);
 /* Mistakes and faults that do not stop the controller. The codes are stable. */
 enum {
     QUORING_WARNING_NONE,
-    QUORING_WARNING_CLUSTER_ID,      /* these two do not occur, because such an `id` is refused */
+    QUORING_WARNING_CLUSTER_ID,      /* these two are unused: a reserved identifier is refused */
     QUORING_WARNING_SERVICE_ID,
     QUORING_WARNING_SLOW_CONTROL,    /* `control` has taken `value` microseconds, more than a cycle */
     QUORING_WARNING_SHORT_FRAME,     /* the frames of the input `id` have only `value` bytes */

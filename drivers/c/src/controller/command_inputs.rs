@@ -1,7 +1,7 @@
 //! `quoring_command_input_t`. Only [`link`] names this code.
 
 use quoring::parts::controller::{
-    Binding, CommandBinding, EncodedCommand, FrameAddress, Input, NoCommand, QueuedFrame, ReceivedFrame,
+    Binding, CommandBinding, EncodedCommand, FrameAddress, Input, NoCommand, QueuedFrame, ReceivedFrame, WarningKind,
     forward_commands,
 };
 
@@ -56,7 +56,7 @@ fn open(binding: &mut CBinding) -> Result<(), Refusal> {
     // The start of the node names an invalid configuration.
     let limit = Settings::new(&binding.raw().config.as_input()).map_or(usize::MAX, |it| it.sizes.command_limit());
     if let Some(input) = tables.command_inputs().find(|input| command_size(input) > limit) {
-        return Err(Refusal::CommandSize(declarations::input(&input).filter().0));
+        return Err(Refusal::CommandSize(declarations::address_of(input.frame)));
     }
     if tables.queue.get().is_some_and(|queue| queue.has_filters.get() == 0) {
         let added =
@@ -96,6 +96,9 @@ impl CommandBinding<'static> for CBinding {
     /// A command is the tag, unless that is 0, and the first `size` bytes of the frame.
     fn encode(&mut self, frame: &QueuedFrame, command: &mut EncodedCommand) -> Result<(), NoCommand> {
         let input = self.tables.command_inputs().nth(frame.input).ok_or(NoCommand::Ignored)?;
+        if let (0, size @ 1..) = (input.frame.size.get(), frame.data().len() as u8) {
+            self.state().checks.note_ignored(declarations::address_of(input.frame), WarningKind::NO_SIZE, size);
+        }
         let bytes = Some(input.tag()).filter(|&tag| tag != 0).into_iter().chain(frame.data().iter().copied());
         command.bytes.iter_mut().zip(bytes).for_each(|(to, from)| *to = from);
         command.size = command_size(&input);

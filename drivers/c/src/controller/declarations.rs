@@ -18,7 +18,7 @@ pub(super) const fn micros(micros: u32) -> Duration {
     Duration(micros as u64)
 }
 
-const fn address_of(frame: &RawFrame) -> FrameAddress {
+pub(super) const fn address_of(frame: &RawFrame) -> FrameAddress {
     address(frame.id.get(), frame.flags.get(), frame.bus.get())
 }
 

@@ -53,7 +53,7 @@ fn reason_text(binding: &mut CBinding, reason: BoardReason) -> Text {
             text!(c"this board cannot send the output @: check its plug, the cable and its transceiver")
         }
         BoardReason::OwnCheck if timers::has_unlisted(binding) => {
-            text!(c"a product with timers must use their `end_us`, and not call quoring_local_deadline()")
+            text!(c"a product with timers must use their `end_us`, and not call quoring_local_deadline(): correct that, and reset the board")
         }
         BoardReason::OwnCheck => text!(c"a check of the product has failed on this board"),
         BoardReason::Blocked => text!(
@@ -64,7 +64,10 @@ fn reason_text(binding: &mut CBinding, reason: BoardReason) -> Text {
             c"this board is blank, and waits for the id of its machine: switch all boards on, remove one from \
               another machine, and in a new machine hold BEGIN on board 0"
         ),
-        BoardReason::OversizedCommand => Code::E_TOO_LARGE.text(),
+        BoardReason::OversizedCommand => text!(
+            c"a command was above quoring_command_limit(), so the board is unhealthy until its next reset: raise `frame` \
+              on all nodes"
+        ),
         BoardReason::Error(_) | BoardReason::Unknown(_) => Code(binding.raw().reason.error).text(),
     };
     about(template, id, bus)
@@ -78,16 +81,16 @@ fn refusal_text(refusal: Refusal) -> Text {
                 text!(c"the command input @ has commands above quoring_command_limit(): raise `frame` on all nodes");
             return about(template, id, bus);
         }
-        Refusal::Config(code) => code.text(),
         Refusal::Callback => text!(
-            c"the board needs `send_until` for the bus of each output, and for the service `send_until[0]` and \
+            c"the board needs `send_until` for the bus of each output, and for maintenance `send_until[0]` and \
               `reset`. A pin needs `drive_until`"
         ),
         Refusal::NoDrift => text!(c"an output or a pin needs `lease_drift_ppm`"),
         Refusal::SharedMatch => text!(c"each input needs a quoring_match_t of its own"),
-        Refusal::CommandFifo(_) => {
+        Refusal::CommandFifo(Code::E_TOO_LARGE) => {
             text!(c"the port has too few filters for the command inputs: combine them with pages or an `id_mask`")
         }
+        Refusal::Config(code) | Refusal::CommandFifo(code) => code.text(),
         Refusal::Timer(_) => text!(c"a timer needs its `deadline`, and quoring_add_time()"),
         Refusal::NoTimeout => text!(
             c"the timeouts cannot be derived for this flash, link, heartbeat or witness: call \
@@ -97,8 +100,8 @@ fn refusal_text(refusal: Refusal) -> Text {
             c"call quoring_add_service(): without it, blank boards start an empty cluster by themselves. If the \
               program handles that, call quoring_omit_commissioning_and_repair()"
         ),
-        Refusal::Voters => text!(c"the service needs 1 to 8 `nodes` that are all voters, and an `id` below `nodes`"),
-        Refusal::Witness => text!(c"beside a witness, the service needs a `cluster` that is not 0"),
+        Refusal::Voters => text!(c"maintenance needs 1 to 8 `nodes` that are all voters, and an `id` below `nodes`"),
+        Refusal::Witness => text!(c"beside a witness, maintenance needs a `cluster` that is not 0"),
     };
     about(template, 0, 0)
 }
@@ -108,7 +111,7 @@ fn mistake_text(mistake: Mistake) -> Text {
     let (template, frame) = match mistake {
         Mistake::HealthId => (
             text!(
-                c"the service needs a `health_id` that is a multiple of 16 above 0, no flag but \
+                c"maintenance needs a `health_id` that is a multiple of 16 above 0, no flag but \
                   QUORING_CAN_EXTENDED, and 32 identifiers that do not overlap those of the cluster"
             ),
             none,
@@ -125,7 +128,7 @@ fn mistake_text(mistake: Mistake) -> Text {
         ),
         Mistake::Reserved(frame) => (
             text!(
-                c"the frame @ matches frames of the cluster or the service, which use 32 identifiers from `first_id` \
+                c"the frame @ matches frames of the cluster or maintenance, which use 32 identifiers from `first_id` \
                   on and 32 around `health_id`: move the frame or that range, or narrow its `id_mask`"
             ),
             frame,
@@ -133,9 +136,10 @@ fn mistake_text(mistake: Mistake) -> Text {
         Mistake::Page(frame) => {
             (text!(c"the page of the input @ needs a `position` below `size`, and a `value` within `mask`"), frame)
         }
-        Mistake::Duplicate(frame) => {
-            (text!(c"two inputs, two outputs or two command inputs have the frame @: remove one, or use pages"), frame)
-        }
+        Mistake::Duplicate(frame) => (
+            text!(c"two inputs, two outputs or two command inputs have the frame @: merge them, or give inputs pages"),
+            frame,
+        ),
         Mistake::Period(frame) => (text!(c"the output @ needs `period_us`"), frame),
     };
     about(template, frame.id, frame.bus)

@@ -12,6 +12,7 @@ use crate::controller::binding::Binding;
 use crate::controller::commands::SubmitRight;
 use crate::controller::health::Checks;
 use crate::controller::identifiers::FrameAddress;
+use crate::controller::warning::WarningKind;
 use crate::plain::copy;
 
 /// A live value is stale after this many periods plus as many election timeouts, so no value goes
@@ -22,7 +23,7 @@ const LIVE_PERIODS: u32 = 3;
 #[derive(Debug, Default)]
 pub struct InputState {
     history: InputHistory,
-    /// As of the last check, if there was a frame.
+    /// As of the start of the cycle, if there was a frame.
     age: Duration,
     /// The writes to the mailbox that the data reflects.
     taken: u32,
@@ -105,10 +106,11 @@ impl InputSlot<'_> {
         }
     }
 
-    fn take_frame(&mut self) {
-        if let Some((writes, id)) = self.receiver.take(self.state.taken, self.data) {
-            self.note_frames(writes.wrapping_sub(self.state.taken) / 2, writes, id);
-        }
+    /// Returns whether there was a new frame.
+    fn take_frame(&mut self) -> bool {
+        let Some((writes, id)) = self.receiver.take(self.state.taken, self.data) else { return false };
+        self.note_frames(writes.wrapping_sub(self.state.taken) / 2, writes, id);
+        true
     }
 
     const fn note_frames(&mut self, count: u32, writes: u32, id: u32) {
@@ -131,7 +133,7 @@ impl InputSlot<'_> {
         }
         // The size of a command input is a filter.
         if let Some(size) = mailbox.take_short_size().filter(|_| !is_command) {
-            checks.note_short_frame(input.address, size);
+            checks.note_ignored(input.address, WarningKind::SHORT_FRAME, size);
         }
         let timeout = matches!(input.kind, InputKind::Required | InputKind::Monitored).then_some(input.timeout);
         let end = state.history.deadline(checks.now, timeout, checks.stall, checks.settings.election_timeout);
@@ -160,7 +162,12 @@ pub(in crate::controller) fn check<'a>(binding: &mut impl Binding<'a>) {
 /// Takes the frames that have arrived during the poll of the node. One of them may be the last live
 /// value of the board that has just handed over.
 pub(in crate::controller) fn begin_control<'a>(binding: &mut impl Binding<'a>) {
-    binding.for_each_input(&mut |_, slot| slot.take_frame());
+    binding.for_each_input(&mut |state, slot| {
+        if slot.take_frame() {
+            slot.state.has_frame = true;
+            slot.state.age = state.checks.now - state.checks.previous;
+        }
+    });
 }
 
 /// Clears what counts from one call of `control` to the next.
