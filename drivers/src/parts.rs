@@ -23,7 +23,7 @@ pub mod controller {
     pub use crate::controller::health::{CYCLE, CycleSettings, EVENT_WARNING};
     pub use crate::controller::identifiers::{EXTENDED, FrameAddress, ReservedIds};
     pub use crate::controller::inputs::{
-        Input, InputKind, InputReceiver, InputSlot, InputState, Mailbox, MissingInputUse, ReceivedFrame,
+        Input, InputKind, InputMailbox, InputReceiver, InputSlot, InputState, MissingInputUse, ReceivedFrame,
     };
     pub use crate::controller::maintenance::{
         BEGIN, BOARDS, BoardReason, ERASE, Maintenance, MaintenanceFrame, MaintenanceInbox, MaintenanceSettings,

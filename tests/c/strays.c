@@ -60,6 +60,7 @@ static void on_deadline(void *context, uint64_t time_us)
 static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *config)
 {
     (void)context, (void)id, (void)firmware;
+    quoring_omit_commissioning_and_repair();
     config->cluster = 1;
     config->election_timeout_us = 500 * MS;
     config->lease_drift_ppm = 200;

@@ -61,8 +61,9 @@ typedef struct {
     uint8_t *rows;
     size_t capacity;
     bool (*is_repeat)(const void *command, size_t size); /* or NULL */
-    /* The port's function, or NULL; and what to pass to it. */
+    /* The function of the port and that of the program, or NULL; and what to pass to them. */
     int (*add_filter)(uint8_t bus, uint32_t id, uint32_t mask, uint8_t flags, void (*on_overrun)(void));
+    int (*add_exact_filter)(uint8_t bus, uint32_t id, uint8_t flags, void (*on_overrun)(void));
     void (*on_overrun)(void);
     uint32_t counters[4];
     bool has_filters;
@@ -120,7 +121,7 @@ int quoring_binding_warning_text(quoring_binding_t *binding, char *text, size_t 
 
 /* These implement the functions of quoring_controller.h with the same endings. A NULL `pin` is that
  * of the board. */
-int quoring_binding_add_command_fifo(quoring_binding_t *binding, int (*add_filter)(uint8_t, uint32_t, uint8_t, void (*)(void)));
+int quoring_binding_add_command_fifo(quoring_binding_t *binding);
 int quoring_binding_open(quoring_binding_t *binding);
 uint64_t quoring_binding_step(quoring_binding_t *binding);
 int quoring_binding_waits_for(quoring_binding_t *binding, char *text, size_t size);

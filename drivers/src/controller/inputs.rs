@@ -6,7 +6,7 @@ mod slot;
 
 use quoring_core::Duration;
 
-pub use self::mailbox::{InputReceiver, Mailbox, ReceivedFrame};
+pub use self::mailbox::{InputMailbox, InputReceiver, ReceivedFrame};
 pub use self::slot::{InputSlot, InputState, MissingInputUse};
 pub(super) use self::slot::{begin_control, check, end_control};
 use super::identifiers::FrameAddress;

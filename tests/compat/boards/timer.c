@@ -81,6 +81,9 @@ int main(int count, char **words)
     quoring_add_versions(&config, &versions);
     quoring_add_input(&sensor);
     quoring_add_command_input(&tool);
+#if QUORING_VERSION >= 200
+    quoring_omit_commissioning_and_repair();
+#endif
     if (quoring_controller_open(&board, &config, control) != QUORING_OK) return 2;
     run(4000);
     for (int timer = 0; timer < atoi(words[4]); timer++) run_timer();

@@ -72,8 +72,6 @@ int main(void)
     open_port();
 #ifdef PUMP_FAST_FAILOVER
     derive_timeouts();
-#else
-    config.election_timeout_us = SECOND; /* different chips would derive different timeouts */
 #endif
     board_check(quoring_controller_open(&board, &config, pump_control));
     for (;;) {

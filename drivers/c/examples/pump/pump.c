@@ -29,6 +29,7 @@ void pump_configure(quoring_config_t *config)
 {
     config->nodes = NODES;
     config->frame = FRAME;
+    config->election_timeout_us = SECOND; /* with 0, different chips would derive different ones */
     config->lease_drift_ppm = DRIFT_PPM;
     config->app = (quoring_app_t){.context = &pump.state, .apply = apply, .state = &pump.state, .state_size = sizeof pump.state};
     pump.id = config->id;

@@ -96,7 +96,8 @@ void quoring_add_repeat_filter(bool (*is_repeat)(const void *command, size_t siz
 
 int quoring_add_command_fifo(int (*add_filter)(uint8_t bus, uint32_t id, uint8_t flags, void (*on_overrun)(void)))
 {
-    return quoring_binding_add_command_fifo(&qctl.binding, add_filter);
+    qctl_queue.queue.add_exact_filter = add_filter;
+    return quoring_binding_add_command_fifo(&qctl.binding);
 }
 
 void quoring_add_service(uint32_t health_id, uint8_t flags)

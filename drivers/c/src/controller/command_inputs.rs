@@ -10,7 +10,7 @@ use super::setup::Refusal;
 use super::{BindingPointer, CBinding, Tables};
 use crate::code::{Code, require};
 use crate::config::Settings;
-use crate::ffi::binding::{ExactFilter, RawQueue};
+use crate::ffi::binding::RawQueue;
 use crate::ffi::slots::CInput;
 
 /// The functions through which a controller reaches its command inputs.
@@ -24,13 +24,12 @@ pub fn link(raw: BindingPointer) -> Result<(), Code> {
     raw.tables().map(|tables| tables.parts.queue.set(Some(&QueueCode { open, hear, forward })))
 }
 
-pub fn add_fifo(raw: BindingPointer, add: ExactFilter) -> Result<(), Code> {
+pub fn add_fifo(raw: BindingPointer) -> Result<(), Code> {
     let tables = raw.tables()?;
-    require(add.is_present(), Code::E_CALLBACK)?;
     // Commands in two FIFOs would lose their order.
     let has_mask = |input: CInput| input.slot.matching.get().is_some_and(|matching| matching.id_mask.get() != 0);
     require(!tables.command_inputs().any(has_mask), Code::E_ARGUMENT)?;
-    add_filters(tables, &|queue, frame, _| queue.add_exact_filter(&add, frame.bus, frame.id, flags(frame)))
+    add_filters(tables, &|queue, frame, _| queue.add_exact_filter(frame.bus, frame.id, flags(frame)))
 }
 
 pub fn note_overrun(raw: BindingPointer) -> Result<(), Code> {

@@ -105,16 +105,7 @@ impl<Parts, Timer> RawTables<Parts, Timer> {
 }
 
 type MaskFilter = Option<unsafe extern "C" fn(u8, u32, u32, u8, Callback) -> Code>;
-
-/// A function that adds an acceptance filter for one identifier.
-#[repr(transparent)]
-pub struct ExactFilter(Option<unsafe extern "C" fn(u8, u32, u8, Callback) -> Code>);
-
-impl ExactFilter {
-    pub const fn is_present(&self) -> bool {
-        self.0.is_some()
-    }
-}
+type ExactFilter = Option<unsafe extern "C" fn(u8, u32, u8, Callback) -> Code>;
 
 /// `quoring_queue_t`
 #[repr(C)]
@@ -123,6 +114,7 @@ pub struct RawQueue {
     pub(super) capacity: Cell<usize>,
     pub(super) is_repeat: Cell<Option<unsafe extern "C" fn(*const u8, usize) -> bool>>,
     pub(super) add_filter: Cell<MaskFilter>,
+    pub(super) add_exact_filter: Cell<ExactFilter>,
     pub(super) on_overrun: Cell<Callback>,
     pub(super) counters: QueueCounters,
     pub has_filters: Cell<u8>,
@@ -142,8 +134,8 @@ impl RawQueue {
         call!(self.add_filter.get(), (bus, id, mask, flags, self.on_overrun.get()), Code::OK)
     }
 
-    pub fn add_exact_filter(&self, add: &ExactFilter, bus: u8, id: u32, flags: u8) -> Code {
-        call!(add.0, (bus, id, flags, self.on_overrun.get()), Code::E_CALLBACK)
+    pub fn add_exact_filter(&self, bus: u8, id: u32, flags: u8) -> Code {
+        call!(self.add_exact_filter.get(), (bus, id, flags, self.on_overrun.get()), Code::E_CALLBACK)
     }
 }
 

@@ -10,7 +10,7 @@ use core::mem::MaybeUninit;
 use core::sync::atomic::AtomicU8;
 use core::{iter, ptr, slice};
 
-use quoring::parts::controller::{InputState, Mailbox, OutputState, PinState};
+use quoring::parts::controller::{InputMailbox, InputState, OutputState, PinState};
 use quoring::state::RESPONSE_LIMIT;
 
 use super::callbacks::call;
@@ -86,7 +86,7 @@ pub struct RawInputSlot {
     pub(super) next: FrameLink,
     pub matching: Cell<Option<&'static RawMatch>>,
     pub kind: Cell<u32>,
-    pub mailbox: Mailbox,
+    pub mailbox: InputMailbox,
     pub(super) state: Opaque<InputState, 6>,
 }
 

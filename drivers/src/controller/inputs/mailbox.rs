@@ -23,7 +23,7 @@ pub struct ReceivedFrame<'d> {
 
 /// What the interrupt writes for one input, apart from the data. It starts as zeros.
 #[derive(Debug, Default)]
-pub struct Mailbox {
+pub struct InputMailbox {
     writes: AtomicU32,
     id: AtomicU32,
     /// The size of the last frame plus 1, even if it was too short; 0 before the first one.
@@ -38,7 +38,7 @@ pub struct InputReceiver<'s> {
     /// The declaration.
     pub input: Input,
     /// Its mailbox.
-    pub mailbox: &'s Mailbox,
+    pub mailbox: &'s InputMailbox,
     /// The data in the mailbox.
     pub bytes: &'s [AtomicU8],
 }
@@ -90,7 +90,7 @@ impl InputReceiver<'_> {
     }
 }
 
-impl Mailbox {
+impl InputMailbox {
     /// Returns the number of writes for all complete frames.
     pub(super) fn writes(&self) -> u32 {
         self.writes.load(Relaxed) & !1

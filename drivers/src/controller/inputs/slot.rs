@@ -6,7 +6,7 @@ use core::mem::take;
 use quoring_core::Duration;
 
 use super::history::InputHistory;
-use super::mailbox::{InputReceiver, Mailbox};
+use super::mailbox::{InputMailbox, InputReceiver};
 use super::{Input, InputKind};
 use crate::controller::binding::Binding;
 use crate::controller::commands::SubmitRight;
@@ -67,7 +67,7 @@ impl InputState {
     }
 
     /// Returns whether a frame has arrived since the last check.
-    pub fn has_news(&self, mailbox: &Mailbox) -> bool {
+    pub fn has_news(&self, mailbox: &InputMailbox) -> bool {
         self.is_unchecked || mailbox.writes() != self.taken
     }
 

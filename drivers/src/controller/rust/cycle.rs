@@ -13,7 +13,7 @@ use super::{CLASSIC_DATA, EXTENDED, Input, Output, Pin, Reason};
 #[cfg(feature = "time")]
 use crate::parts::controller::Timers;
 use crate::parts::controller::{
-    CycleSettings, FrameAddress, InputState, Mailbox, MissingInputUse, OutgoingFrame, OutputSlot, OutputState,
+    CycleSettings, FrameAddress, InputMailbox, InputState, MissingInputUse, OutgoingFrame, OutputSlot, OutputState,
     PinState, SubmitRight,
 };
 use crate::plain::Request;
@@ -43,7 +43,7 @@ pub struct Cycle<'c, S: TypedState> {
     pub(super) timers: &'c Timers<'c>,
     #[cfg(feature = "time")]
     pub(super) time: Option<Timestamp>,
-    pub(super) inputs: &'c [(Input, Mailbox)],
+    pub(super) inputs: &'c [(Input, InputMailbox)],
     pub(super) input_states: &'c [InputState],
     pub(super) input_data: &'c DataRows<'c>,
     pub(super) outputs: &'c [Output],

@@ -3,7 +3,9 @@
 use core::sync::atomic::AtomicU8;
 
 use super::Input;
-use crate::parts::controller::{CommandQueue, FrameAddress, InputReceiver, Mailbox, MaintenanceInbox, ReceivedFrame};
+use crate::parts::controller::{
+    CommandQueue, FrameAddress, InputMailbox, InputReceiver, MaintenanceInbox, ReceivedFrame,
+};
 use crate::transport::can::{CanFrame, raw_id};
 
 /// How many frames of command inputs can wait.
@@ -11,7 +13,7 @@ pub(super) const QUEUE: usize = 16;
 
 pub(super) struct Listener<'a> {
     /// The command inputs come last, from `first_command` on.
-    pub(super) inputs: &'a [(Input, Mailbox)],
+    pub(super) inputs: &'a [(Input, InputMailbox)],
     pub(super) first_command: usize,
     /// The data in the mailboxes, with `width` bytes for each.
     pub(super) bytes: &'a [AtomicU8],

@@ -11,7 +11,7 @@ use super::link::LinkMemory;
 use super::listener::Listener;
 use super::node::BoardLog;
 use super::{Board, Input, LARGEST_FRAME, LongFrameMemory, PINS, SecondBusMemory};
-use crate::parts::controller::{InputState, Mailbox, Maintenance, OutputState, PinState, QueueCounters};
+use crate::parts::controller::{InputMailbox, InputState, Maintenance, OutputState, PinState, QueueCounters};
 use crate::plain::PlainResources;
 use crate::store::paged::LogMemory;
 
@@ -52,7 +52,7 @@ pub struct Memory<
     pub(super) log: Late<BoardLog<'a, B>>,
     pub(super) maintenance: Late<RefCell<Maintenance>>,
     pub(super) listener: Late<Listener<'a>>,
-    pub(super) mailboxes: Late<[(Input, Mailbox); SLOTS]>,
+    pub(super) mailboxes: Late<[(Input, InputMailbox); SLOTS]>,
     pub(super) inputs: Late<[InputState; SLOTS]>,
     pub(super) outputs: Late<[OutputState; SLOTS]>,
     pub(super) pins: Late<[PinState; PINS]>,

@@ -17,7 +17,7 @@ use crate::UpdateError;
 #[cfg(feature = "time")]
 use crate::parts::controller::Timers;
 use crate::parts::controller::{
-    BoardReason, CommandQueue, ControllerState, ErrorCode, FrameAddress, InputState, Mailbox, Maintenance,
+    BoardReason, CommandQueue, ControllerState, ErrorCode, FrameAddress, InputMailbox, InputState, Maintenance,
     MaintenanceInbox, MaintenanceSettings, OutputState, PinState, QueueCounters, step,
 };
 use crate::plain::PlainNode;
@@ -98,7 +98,7 @@ impl<'a, S: TypedState + Default, B: Board, const BYTES: usize, const FRAME: usi
         let has_id_page = hardware.borrow().has_id_page;
         let maintenance = Maintenance::new(MaintenanceSettings { health, id, boards: config.voters, has_id_page });
 
-        let inputs = memory.mailboxes.fill(core::array::from_fn(|_| (Input::optional(0, 0), Mailbox::default())));
+        let inputs = memory.mailboxes.fill(core::array::from_fn(|_| (Input::optional(0, 0), InputMailbox::default())));
         let used = inputs.iter_mut().zip(settings.all_inputs()).map(|((place, _), input)| *place = input).count();
         let width = data.inputs.width;
         let listener = &*memory.listener.fill(Listener {

@@ -135,7 +135,8 @@ fn conditions_of_controller() -> Vec<String> {
         queue_code = parts, health_id, service_flags, data_bytes, omits_service, is_open, inbox, service = maintenance);
     layout!(all, RawProgram, quoring_program_t: start, control, board, config, margin_us, port_margin_us, flash_timing,
         tend_bus, node, reason, warning, pressed, memory);
-    layout!(all, RawQueue, quoring_queue_t: rows, capacity, is_repeat, add_filter, on_overrun, counters, has_filters);
+    layout!(all, RawQueue, quoring_queue_t: rows, capacity, is_repeat, add_filter, add_exact_filter, on_overrun,
+        counters, has_filters);
     layout!(all, RawInputSlot, quoring_input_slot_t: next, r#match = matching, kind, mailbox, state);
     layout!(all, RawOutputSlot, quoring_output_slot_t: next, change = min_interval_us, kind, state);
     layout!(all, RawMatch, quoring_match_t: id_mask, position, mask, value, received_id, own = input);

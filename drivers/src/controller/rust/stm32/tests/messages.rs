@@ -29,7 +29,9 @@ fn first_error(test: &str, source: &str) -> String {
 
 /// The errors of macros come before those for names, so the macros need no other part of the crate.
 fn assert_error(test: &str, call: &str, message: &str) {
-    let source = format!("#[path = {SOURCES:?}] mod src {{ mod controller {{ mod stm32; }} }} fn f() {{ {call}; }}");
+    let source = format!(
+        "#[path = {SOURCES:?}] mod src {{ mod controller {{ mod rust {{ mod stm32; }} }} }} fn f() {{ {call}; }}"
+    );
     let error = first_error(test, &source);
     assert!(error.contains(message), "`{call}` gives: {error}");
 }
