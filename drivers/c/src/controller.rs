@@ -119,9 +119,7 @@ impl CBinding {
             Some(ErrorCode(error)) => RawReason { error, kind, ..RawReason::default() },
             None => RawReason { id, error: 0, kind, bus, cause },
         };
-        // A copy of the whole structure would link `memmove`.
-        let CycleWarning { id, value, kind, bus } = state.checks.warning();
-        self.raw().warning = CycleWarning { id, value, kind, bus };
+        self.raw().warning = self.state().checks.warning();
         self.raw().reason = reason;
     }
 }

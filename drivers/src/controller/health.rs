@@ -246,6 +246,7 @@ impl Checks {
     }
 
     /// Returns the most important warning.
+    #[inline(never)] // Inlined, the copy of the result would link `memmove`.
     pub fn warning(&self) -> CycleWarning {
         let has_no_other = self.warning.kind == WarningKind::NONE && self.now < self.ignored_end;
         if has_no_other { self.ignored } else { self.warning }
