@@ -29,6 +29,8 @@ pub struct Input {
     pub(super) timeout: Duration,
     pub(super) mask: u32,
     pub(crate) page: Page,
+    /// Whether it is a command input whose lost frames cause no stop.
+    pub(super) may_be_lost: bool,
 }
 
 /// The frames whose data byte at `position` equals `value` in the bits of `mask`.
@@ -94,7 +96,14 @@ impl Input {
     #[must_use]
     #[inline]
     pub const fn of_kind(kind: InputKind, address: FrameAddress, size: u8, timeout: Duration) -> Self {
-        Self { address, size, kind, timeout, mask: u32::MAX, page: Page::ALL }
+        Self { address, size, kind, timeout, mask: u32::MAX, page: Page::ALL, may_be_lost: false }
+    }
+
+    /// Sets whether the lost frames of a command input are harmless, for a binding.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn with_harmless_loss(self, may_be_lost: bool) -> Self {
+        Self { may_be_lost, ..self }
     }
 
     /// Compares only these bits of the identifier. [`Cycle::id`](super::Cycle::id) returns the

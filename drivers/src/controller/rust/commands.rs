@@ -55,6 +55,14 @@ impl<C> CommandInput<C> {
         self
     }
 
+    /// Declares that a lost frame of this input is harmless, as for a backlight, and so causes no
+    /// stop. Its frames do not use the command FIFO, so they can change places with other commands.
+    #[must_use]
+    pub const fn may_be_lost(mut self) -> Self {
+        self.input = self.input.with_harmless_loss(true);
+        self
+    }
+
     /// Compares only these bits of the identifier: see [`Input::with_mask`].
     #[must_use]
     pub const fn with_mask(mut self, mask: u32) -> Self {

@@ -40,6 +40,8 @@ pub struct Settings<S: TypedState + 'static, const BYTES: usize = 64, const FRAM
     pub(crate) inputs: &'static [Input],
     pub(crate) outputs: &'static [Output],
     pub(crate) commands: &'static [CommandInput<S::Command>],
+    /// `None` until the product has declared whether it has one.
+    pub(crate) stop_command: Option<Option<&'static S::Command>>,
     pub(crate) pins: &'static [Pin],
     #[cfg(feature = "time")]
     pub(super) timers: Option<&'static [DeadlineOf<S>]>,
@@ -72,6 +74,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
             inputs: &[],
             outputs: &[],
             commands: &[],
+            stop_command: None,
             pins: ONE_PIN,
             #[cfg(feature = "time")]
             timers: None,
@@ -83,6 +86,21 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
             snapshot_pages: 1,
             configure: |_| {},
         }
+    }
+
+    /// Names the command that the controller applies when it cannot be sure that it has obeyed all
+    /// others: see [`StopCause`](super::StopCause). It must be safe in any state, and harmless if
+    /// it is applied twice. Usually it is the operator's STOP.
+    #[must_use]
+    pub const fn with_stop_command(self, command: &'static S::Command) -> Self {
+        Self { stop_command: Some(Some(command)), ..self }
+    }
+
+    /// Declares that no command switches an output off, because the outputs follow only the inputs.
+    /// A lost command then causes only a warning.
+    #[must_use]
+    pub const fn without_stop_command(self) -> Self {
+        Self { stop_command: Some(None), ..self }
     }
 
     /// Sets the frames that the product reads. With command inputs and live outputs, there may be
