@@ -175,20 +175,29 @@ static void start_with_input(quoring_input_t input)
     start();
 }
 
+static void start_with_optional_input(quoring_input_t input)
+{
+    new_board(1);
+    test.input = input;
+    test.input.timeout_us = 100 * MS;
+    quoring_add_optional_input(&test.input);
+    start();
+}
+
 static void an_input_has_the_last_frame_with_its_count_and_age(void)
 {
-    start_with_input((quoring_input_t){.id = INPUT_ID, .size = 2});
-    CHECK(test.seen.age_us == UINT64_MAX && test.seen.count == 0 && test.seen.data[0] == 0);
+    start_with_optional_input((quoring_input_t){.id = INPUT_ID, .size = 2});
+    CHECK(test.seen.age_us == UINT64_MAX && test.seen.count == 0 && test.seen.data[0] == 0 && test.seen.is_missing);
     CHECK(quoring_controller_drives());
     for (uint8_t value = 1; value <= 3; value++) hear(INPUT_ID, 2, value, 0);
     CHECK(test.input.data[0] == 0);
     uint64_t heard_us = world.now;
     cycle();
-    CHECK(test.seen.count == 3 && test.seen.data[0] == 3 && test.seen.data[1] == 3);
+    CHECK(test.seen.count == 3 && test.seen.data[0] == 3 && test.seen.data[1] == 3 && !test.seen.is_missing);
     cycles(SECOND);
     uint64_t true_age_us = world.now - heard_us;
     cycle();
-    CHECK(test.seen.count == 0 && test.seen.data[0] == 3);
+    CHECK(test.seen.count == 0 && test.seen.data[0] == 3 && test.seen.is_missing && quoring_controller_drives());
     CHECK(test.seen.age_us >= true_age_us && test.seen.age_us <= true_age_us + QUORING_CYCLE_US);
 
     hear(INPUT_ID, 2, 4, 0);
@@ -199,7 +208,7 @@ static void an_input_has_the_last_frame_with_its_count_and_age(void)
 
 static void an_input_takes_only_its_own_frames(void)
 {
-    start_with_input((quoring_input_t){.id = INPUT_ID, .size = 2, .flags = QUORING_CAN_EXTENDED});
+    start_with_optional_input((quoring_input_t){.id = INPUT_ID, .size = 2, .flags = QUORING_CAN_EXTENDED});
     hear(INPUT_ID, 1, 1, QUORING_CAN_EXTENDED);
     hear(INPUT_ID, 2, 1, 0);
     hear(INPUT_ID + 1, 2, 1, QUORING_CAN_EXTENDED);
@@ -210,7 +219,7 @@ static void an_input_takes_only_its_own_frames(void)
     cycle();
     CHECK(test.seen.count == 1 && test.seen.data[1] == 5 && test.seen.data[2] == 0);
 
-    start_with_input((quoring_input_t){.id = INPUT_ID, .size = 1, .bus = 1});
+    start_with_optional_input((quoring_input_t){.id = INPUT_ID, .size = 1, .bus = 1});
     hear(INPUT_ID, 1, 1, 0);
     quoring_controller_hear_second(&(quoring_can_frame_t){INPUT_ID, 1, {2}}, 0);
     cycle();
@@ -228,12 +237,12 @@ static void a_frame_that_arrives_during_the_poll_has_its_age(void)
 {
     new_board(3);
     board->config.link.receive = hear_during_poll;
-    test.input = (quoring_input_t){.id = INPUT_ID, .size = 1};
-    quoring_add_input(&test.input);
+    test.input = (quoring_input_t){.id = INPUT_ID, .size = 1, .timeout_us = 100 * MS};
+    quoring_add_optional_input(&test.input);
     start();
     test.is_input_on = true;
     cycle();
-    CHECK(test.seen.count > 0 && test.seen.data[0] == 1 && test.seen.age_us <= QUORING_CYCLE_US);
+    CHECK(test.seen.count > 0 && test.seen.data[0] == 1 && test.seen.age_us <= QUORING_CYCLE_US && !test.seen.is_missing);
 }
 
 /* ---- Outputs, the pin, and fitness ----------------------------------------------------------- */
@@ -611,7 +620,7 @@ static void a_command_without_a_leader_expires(void)
 static void prepare_settings(void)
 {
     new_board(3);
-    test.input = (quoring_input_t){.id = INPUT_ID, .size = 1};
+    test.input = (quoring_input_t){.id = INPUT_ID, .size = 1, .timeout_us = SECOND};
     test.output = (quoring_output_t){.id = OUTPUT_ID, .size = 1, .bus = 1, .period_us = SECOND};
     quoring_add_input(&test.input);
     quoring_add_output(&test.output);
@@ -626,7 +635,7 @@ static void add_keys(uint8_t size, uint8_t bus)
 
 static void add_twin(void)
 {
-    test.other_input = (quoring_input_t){.id = INPUT_ID, .size = 2};
+    test.other_input = (quoring_input_t){.id = INPUT_ID, .size = 2, .timeout_us = SECOND};
     quoring_add_input(&test.other_input);
 }
 
@@ -752,7 +761,7 @@ static void wrong_inputs_are_named(void)
     WARNS(SHORT_FRAME, INPUT_ID, "0x181 on the first bus are too short, with 1 bytes");
     check_frame("reason: the frames of the input 0x181 are too short", REASON_ID);
 
-    start_with_input((quoring_input_t){.id = INPUT_ID});
+    start_with_optional_input((quoring_input_t){.id = INPUT_ID});
     hear(INPUT_ID, 0, 0, 0);
     cycle();
     CHECK(!quoring_controller_warning().kind && !reason_text()[0]);

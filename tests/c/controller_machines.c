@@ -29,7 +29,7 @@ static struct {
     quoring_command_t setting;
 } ram;
 
-static quoring_input_t unnamed_input = {.id = 1};
+static quoring_input_t unnamed_input = {.id = 1, .timeout_us = SECOND};
 static quoring_command_t unnamed_command;
 
 typedef struct {

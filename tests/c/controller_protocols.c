@@ -49,9 +49,9 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
     config->election_timeout_us = 500 * MS;
     config->lease_drift_ppm = 200;
     config->app = (quoring_app_t){.apply = apply, .state = ram.presses, .state_size = sizeof ram.presses};
-    ram.engine = (quoring_input_t){.id = ENGINE_ID, .size = 1, .flags = QUORING_CAN_EXTENDED};
+    ram.engine = (quoring_input_t){.id = ENGINE_ID, .size = 1, .flags = QUORING_CAN_EXTENDED, .timeout_us = SECOND};
     ram.any_engine.id_mask = ANY_SENDER;
-    ram.cells = (quoring_input_t){.id = PAGED_ID, .size = 8};
+    ram.cells = (quoring_input_t){.id = PAGED_ID, .size = 8, .timeout_us = SECOND};
     ram.cells_page = (quoring_match_t){.mask = 0x0F, .value = CELLS};
     ram.alarm = (quoring_input_t){.id = PAGED_ID, .size = 2, .timeout_us = SECOND};
     ram.alarm_page = (quoring_match_t){.mask = 0x0F, .value = ALARM};
@@ -63,7 +63,9 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
     ram.lamp = (quoring_output_t){.id = LAMP_ID, .size = 1, .period_us = SECOND};
     ram.lamp_change.min_interval_us = MIN_INTERVAL_US;
     if (variation) variation();
+    quoring_add_optional_input(&ram.engine);
     quoring_add_matching_input(&ram.engine, &ram.any_engine);
+    quoring_add_optional_input(&ram.cells);
     quoring_add_matching_input(&ram.cells, &ram.cells_page);
     quoring_add_monitored_input(&ram.alarm);
     quoring_add_matching_input(&ram.alarm, &ram.alarm_page);
@@ -264,6 +266,7 @@ static void exceed_page_mask(void) { ram.alarm_page.value = 0x19; }
 static void match_cluster(void) { ram.cells_page.id_mask = 0x080; }
 static void overlap_commands(void) { ram.key_matches[1] = (quoring_match_t){.id_mask = ANY_SENDER}; }
 static void share_match(void) { quoring_add_matching_input(&ram.last_drive, &ram.cells_page); }
+static void omit_timeout(void) { ram.cells.timeout_us = 0; }
 static void exceed_data(void) { ram.lamp.size = UINT8_MAX; }
 
 static void a_mistake_is_named(void (*mistake)(void), const char *words)
@@ -288,6 +291,7 @@ int main(void)
     a_mistake_is_named(match_cluster, "frames of the cluster");
     a_mistake_is_named(overlap_commands, "two command inputs");
     a_mistake_is_named(share_match, "quoring_match_t of its own");
+    a_mistake_is_named(omit_timeout, "quoring_add_optional_input()");
     a_mistake_is_named(exceed_data, "above QUORING_DATA_BYTES");
     quoring_rig_free(rig);
     return 0;

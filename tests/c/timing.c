@@ -30,8 +30,8 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
     config->election_timeout_us = TIMEOUT_US;
     config->lease_drift_ppm = 200;
     config->app = (quoring_app_t){.apply = apply, .state = &state, .state_size = sizeof state};
-    sensor = (quoring_input_t){.id = SENSOR_ID, .size = 8};
-    quoring_add_input(&sensor);
+    sensor = (quoring_input_t){.id = SENSOR_ID, .size = 8, .timeout_us = TIMEOUT_US};
+    quoring_add_optional_input(&sensor);
     quoring_add_service(0x330, 0);
 }
 

@@ -29,7 +29,7 @@ struct quoring_pin;
 /* ---- The slots in the product's structures ------------------------------------------------------
  * Each list links the structures through `next`, which is the first field of their slots. */
 
-enum { QUORING_SLOT_MONITORED = 1, QUORING_SLOT_LIVE = 2, QUORING_SLOT_COMMAND = 4 };
+enum { QUORING_SLOT_MONITORED = 1, QUORING_SLOT_LIVE = 2, QUORING_SLOT_COMMAND = 4, QUORING_SLOT_OPTIONAL = 8 };
 
 typedef struct {
     void *next;

@@ -175,6 +175,9 @@ impl Checks {
     pub(super) fn check_input(&mut self, input: &Input, end: Instant, mut mistake: CycleWarning) {
         let is_monitored = input.kind == InputKind::Monitored;
         self.warn(mistake);
+        if input.kind == InputKind::Optional {
+            return;
+        }
         let first_end = if is_monitored { &mut self.monitored_end } else { &mut self.required_end };
         *first_end = end.min(*first_end);
         if self.now >= end && is_monitored {

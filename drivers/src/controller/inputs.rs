@@ -69,12 +69,19 @@ pub enum InputKind {
     Live,
 }
 
+impl InputKind {
+    /// Returns whether such an input has a timeout, after which it is missing.
+    pub(super) const fn has_timeout(self) -> bool {
+        matches!(self, Self::Optional | Self::Required | Self::Monitored)
+    }
+}
+
 impl Input {
     /// An input that the outputs depend on: a board that misses it for `timeout` is unhealthy, and
     /// another board takes over.
     #[must_use]
     pub const fn required(id: u32, size: u8, timeout: Duration) -> Self {
-        Self { kind: InputKind::Required, timeout, ..Self::optional(id, size) }
+        Self::of_kind(InputKind::Required, FrameAddress::of(id), size, timeout)
     }
 
     /// A board that misses this input for `timeout` stays healthy, but yields to one that receives
@@ -82,13 +89,14 @@ impl Input {
     /// it.
     #[must_use]
     pub const fn monitored(id: u32, size: u8, timeout: Duration) -> Self {
-        Self { kind: InputKind::Monitored, timeout, ..Self::optional(id, size) }
+        Self::of_kind(InputKind::Monitored, FrameAddress::of(id), size, timeout)
     }
 
-    /// This input has no effect on which board is active.
+    /// This input is missing after `timeout`, but that has no effect on which board is active.
+    /// Check [`Cycle::is_missing`](super::Cycle::is_missing) before you use it.
     #[must_use]
-    pub const fn optional(id: u32, size: u8) -> Self {
-        Self::of_kind(InputKind::Optional, FrameAddress::of(id), size, Duration::ZERO)
+    pub const fn optional(id: u32, size: u8, timeout: Duration) -> Self {
+        Self::of_kind(InputKind::Optional, FrameAddress::of(id), size, timeout)
     }
 
     /// Creates any input, for a binding.
@@ -129,7 +137,7 @@ impl Input {
     /// # use quoring::{Duration, controller::Input};
     /// const TIMEOUT: Duration = Duration::from_secs(3);
     /// const CELLS: Input = Input::required(0x1A0, 8, TIMEOUT).with_page(0, 0xFF, 1);
-    /// const TEMPERATURES: Input = Input::optional(0x1A0, 3).with_page(0, 0xFF, 2);
+    /// const TEMPERATURES: Input = Input::optional(0x1A0, 3, TIMEOUT).with_page(0, 0xFF, 2);
     /// ```
     #[must_use]
     pub const fn with_page(self, position: u8, mask: u8, value: u8) -> Self {

@@ -32,6 +32,8 @@ pub enum Mistake {
     Duplicate(FrameAddress),
     /// The output has the period 0.
     Period(FrameAddress),
+    /// The input has the timeout 0.
+    Timeout(FrameAddress),
 }
 
 /// What a product declares. Each function returns the item at a position, from 0.
@@ -69,6 +71,9 @@ impl Declarations<'_> {
             require(is_fd || usize::from(size) <= CLASSIC_DATA, Mistake::Frame(address))?;
         }
         self.check_frames(self.inputs)?;
+        for Input { address, timeout, .. } in all(self.inputs, 0) {
+            require(timeout != Duration::ZERO, Mistake::Timeout(address))?;
+        }
         self.check_frames(self.commands)?;
         let as_input =
             |output: Output| Input::of_kind(InputKind::Optional, output.address, output.size, Duration::ZERO);

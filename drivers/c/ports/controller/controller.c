@@ -36,6 +36,12 @@ void quoring_add_monitored_input(quoring_input_t *input)
     quoring_add_input(input);
 }
 
+void quoring_add_optional_input(quoring_input_t *input)
+{
+    input->own.slot.kind |= QUORING_SLOT_OPTIONAL;
+    quoring_add_input(input);
+}
+
 void quoring_add_matching_input(quoring_input_t *input, quoring_match_t *match)
 {
     input->own.slot.match = match;

@@ -28,9 +28,9 @@ extern "C" {
 
 /* ---- Inputs and outputs ----------------------------------------------------------------------
  * Add them before quoring_controller_open(). A board is healthy enough to drive while it
- * receives all inputs that have a timeout, can send on the buses of all outputs, and can get
- * commands applied. The controller does not open if two inputs or two outputs have the same frames,
- * or if one has an identifier of the cluster or the maintenance part.
+ * receives all required inputs, can send on the buses of all outputs, and can get commands applied.
+ * The controller does not open if two inputs or two outputs have the same frames, or if one has an
+ * identifier of the cluster or the maintenance part.
  *
  * Set each timeout to at least three frame periods. A board can lose frames while it erases its
  * flash, so each poll of the node that takes 20 ms or more extends the timeout, by up to an
@@ -42,12 +42,12 @@ typedef struct quoring_input {
     uint8_t size;        /* shorter frames are ignored, and longer ones truncated */
     uint8_t flags;       /* QUORING_CAN_EXTENDED for 29 bits. A frame may be classic or FD */
     uint8_t bus;         /* 0, or 1 for the second bus */
-    uint32_t timeout_us; /* the board is unhealthy while the frame is older; 0 if optional */
+    uint32_t timeout_us; /* the input is missing while its frame is older; above 0 */
 
     uint8_t data[QUORING_DATA_BYTES]; /* zeros until the first frame */
     uint64_t age_us;                  /* up to one cycle too high; UINT64_MAX until the first frame */
     uint32_t count;                   /* frames received since the last call of `control` */
-    bool is_missing;                  /* it has a timeout, and its frame is late or never came */
+    bool is_missing;                  /* its frame is late or never came */
 
     struct {
         quoring_input_slot_t slot;
@@ -69,13 +69,17 @@ typedef struct quoring_output {
     } own;
 } quoring_output_t;
 
-/* Give an input a timeout only if no output may run without it. */
+/* Adds a required input: no output may run without it, so a board that misses it is unhealthy. */
 void quoring_add_input(quoring_input_t *input);
 
 /* Adds an input whose loss leaves the board healthy, such as a drive's status. While it is missing,
  * the output moves to a board that receives all monitored inputs, if there is one. Check
  * `is_missing` before you use its data. */
 void quoring_add_monitored_input(quoring_input_t *input);
+
+/* Adds an input that has no effect on which board is active. Check `is_missing` before you use its
+ * data. */
+void quoring_add_optional_input(quoring_input_t *input);
 
 void quoring_add_output(quoring_output_t *output);
 
@@ -95,8 +99,8 @@ typedef struct quoring_match {
 } quoring_match_t;
 
 /* Adds an input that receives the matching frames. Those of several senders overwrite each other.
- * Give each page its own input and match, and so its own size and timeout. To monitor the input,
- * also call quoring_add_monitored_input(). */
+ * Give each page its own input and match, and so its own size and timeout. The input is required,
+ * unless you also call quoring_add_monitored_input() or quoring_add_optional_input(). */
 void quoring_add_matching_input(quoring_input_t *input, quoring_match_t *match);
 
 /* Adds an output, and an input `last` that receives its last frame from any board, including this

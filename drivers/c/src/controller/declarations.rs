@@ -3,7 +3,7 @@
 use quoring::Duration;
 use quoring::parts::controller::{FrameAddress, Input, InputKind, InputReceiver, Output, Pin};
 
-use crate::ffi::slots::{CInput, COMMAND, COutput, LIVE, MONITORED, RawFrame};
+use crate::ffi::slots::{CInput, COMMAND, COutput, LIVE, MONITORED, OPTIONAL, RawFrame};
 use crate::ffi::{EXTENDED, FD};
 
 pub(super) const fn address(id: u32, flags: u8, bus: u8) -> FrameAddress {
@@ -28,7 +28,7 @@ pub(super) fn input(&CInput { frame, slot, .. }: &CInput) -> Input {
     let kind = match kind {
         _ if kind & COMMAND != 0 => InputKind::Command,
         _ if kind & LIVE != 0 => InputKind::Live,
-        _ if time == 0 => InputKind::Optional,
+        _ if kind & OPTIONAL != 0 => InputKind::Optional,
         _ if kind & MONITORED != 0 => InputKind::Monitored,
         _ => InputKind::Required,
     };

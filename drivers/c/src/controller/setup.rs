@@ -46,7 +46,9 @@ impl Refusal {
         match self {
             Self::Config(code) | Self::CommandFifo(code) | Self::Timer(code) => code,
             Self::Declaration(Mistake::Frame(_)) | Self::CommandSize(_) => Code::E_TOO_LARGE,
-            Self::Declaration(Mistake::Period(_)) | Self::NoDrift | Self::NoTimeout => Code::E_TIMEOUTS,
+            Self::Declaration(Mistake::Period(_) | Mistake::Timeout(_)) | Self::NoDrift | Self::NoTimeout => {
+                Code::E_TIMEOUTS
+            }
             Self::Declaration(Mistake::HealthId | Mistake::BitRate | Mistake::CommandBuses | Mistake::NoBus(_)) => {
                 Code::E_BUS
             }

@@ -141,6 +141,13 @@ fn mistake_text(mistake: Mistake) -> Text {
             frame,
         ),
         Mistake::Period(frame) => (text!(c"the output @ needs `period_us`"), frame),
+        Mistake::Timeout(frame) => (
+            text!(
+                c"the input @ needs `timeout_us`: set three periods, and call quoring_add_optional_input() if the \
+                  outputs may run without it"
+            ),
+            frame,
+        ),
     };
     about(template, frame.id, frame.bus)
 }

@@ -21,6 +21,7 @@ use crate::code::Code;
 pub const MONITORED: u32 = 1;
 pub const LIVE: u32 = 2;
 pub const COMMAND: u32 = 4;
+pub const OPTIONAL: u32 = 8;
 
 /// Words of the caller that contain a `T`, which must be valid as zeros. Only the loop uses them.
 #[repr(transparent)]

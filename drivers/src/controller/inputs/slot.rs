@@ -61,9 +61,9 @@ impl InputState {
         self.id
     }
 
-    /// Returns whether the input has a timeout, and its frame is late or has never come.
+    /// Returns whether the frame is late or has never come. That of a live output never is.
     pub const fn is_missing(&self) -> bool {
-        self.history.is_missing()
+        self.history.is_missing() && !self.is_unchecked
     }
 
     /// Returns whether a frame has arrived since the last check.
@@ -135,7 +135,7 @@ impl InputSlot<'_> {
         if let Some(size) = mailbox.take_short_size().filter(|_| !is_command) {
             checks.note_ignored(input.address, WarningKind::SHORT_FRAME, size);
         }
-        let timeout = matches!(input.kind, InputKind::Required | InputKind::Monitored).then_some(input.timeout);
+        let timeout = input.kind.has_timeout().then_some(input.timeout);
         let end = state.history.deadline(checks.now, timeout, checks.stall, checks.settings.election_timeout);
         checks.check_input(input, end, state.history.mistake(checks.now, input, mailbox.last_size()));
         let age = state.history.age(checks.now);

@@ -98,7 +98,9 @@ impl<'a, S: TypedState + Default, B: Board, const BYTES: usize, const FRAME: usi
         let has_id_page = hardware.borrow().has_id_page;
         let maintenance = Maintenance::new(MaintenanceSettings { health, id, boards: config.voters, has_id_page });
 
-        let inputs = memory.mailboxes.fill(core::array::from_fn(|_| (Input::optional(0, 0), InputMailbox::default())));
+        let inputs = memory
+            .mailboxes
+            .fill(core::array::from_fn(|_| (Input::optional(0, 0, Duration::ZERO), InputMailbox::default())));
         let used = inputs.iter_mut().zip(settings.all_inputs()).map(|((place, _), input)| *place = input).count();
         let width = data.inputs.width;
         let listener = &*memory.listener.fill(Listener {

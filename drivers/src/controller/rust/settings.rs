@@ -422,7 +422,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         let health = FrameAddress::of(self.health_id);
         let maintenance = [health.id - HEALTH_IDS, health.id].map(|id| Input {
             address: FrameAddress { id, bus, ..health },
-            ..Input::optional(0, 0).with_mask(!(HEALTH_IDS - 1))
+            ..Input::optional(0, 0, Duration::ZERO).with_mask(!(HEALTH_IDS - 1))
         });
         let is_wanted =
             move |input: &Input| (input.address.bus, input.kind == InputKind::Command) == (bus, are_commands);

@@ -78,6 +78,8 @@ pub enum SetupError {
     Pin(u8),
     /// No frame can match the page of the input with this identifier.
     Page(u32),
+    /// The input with this identifier has the timeout 0.
+    Timeout(u32),
 }
 
 impl fmt::Display for SetupError {
@@ -97,6 +99,7 @@ impl fmt::Display for SetupError {
             Self::Frame(id) => write!(f, "the frame {id:#x} may have at most 8 bytes, or 64 on a bus with CAN FD, and an identifier of 29 bits; remote frames and messages of several frames are not supported"),
             Self::Duplicate(id) => write!(f, "the settings list the frame {id:#x} twice: remove one, or use `with_page` for a multiplexed input"),
             Self::Period(id) => write!(f, "the output {id:#x} needs a period above 0"),
+            Self::Timeout(id) => write!(f, "the input {id:#x} needs a timeout: give it three periods of its frame"),
             Self::Pin(number) => write!(
                 f,
                 "pin {number} is listed twice, or the board lacks it: add it to `outputs` of `stm32_board!`, or \

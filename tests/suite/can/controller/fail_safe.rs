@@ -199,7 +199,7 @@ fn running_without_frames_on_first_bus() -> (Machine<Pump>, [usize; 3]) {
     (machine, boards)
 }
 
-const KEYPAD: Input = Input::optional(NOTE, 2);
+const KEYPAD: Input = Input::optional(NOTE, 2, ms(300));
 
 #[test]
 fn each_change_of_a_repeated_frame_takes_effect_once() {

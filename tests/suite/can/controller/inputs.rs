@@ -10,7 +10,7 @@ use super::*;
 const EEC1: u32 = 0x0CF0_0400;
 const ENGINE: Input = Input::required(EEC1, 1, ms(300)).with_mask(0x03FF_FF00);
 const CELLS: Input = Input::required(0x1A0, 8, ms(300)).with_page(0, 0xFF, 1);
-const ALARM: Input = Input::optional(0x1A0, 3).with_page(0, 0xFF, 9);
+const ALARM: Input = Input::optional(0x1A0, 3, ms(300)).with_page(0, 0xFF, 9);
 const CELL_DATA: [u8; 8] = [1, 33, 34, 33, 35, 33, 34, 36];
 
 /// The identifier and the data of an input's last frame, and the number of its frames.
@@ -36,13 +36,13 @@ fn a_masked_input_follows_its_device_to_another_priority_and_address() {
     machine.set_input(ENGINE, &[1], SENSOR_PERIOD);
     machine.commission();
     machine.silence_input(ENGINE);
-    let moved = Input::optional(0x18F0_0417, 1);
+    let moved = Input::optional(0x18F0_0417, 1, ms(300));
     machine.set_input(moved, &[2], SENSOR_PERIOD);
     assert_stays(&machine, seconds(2), || machine.is_pin_on());
     assert_eq!((seen.get().0, seen.get().1[0]), (Some(0x18F0_0417), 2));
 
     machine.silence_input(moved);
-    machine.set_input(Input::optional(EEC1 + 0x100, 1), &[3], SENSOR_PERIOD);
+    machine.set_input(Input::optional(EEC1 + 0x100, 1, ms(300)), &[3], SENSOR_PERIOD);
     machine.run_for(seconds(1));
     assert_eq!(
         (reason(&machine, 0), seen.get().1[0]),
@@ -53,8 +53,10 @@ fn a_masked_input_follows_its_device_to_another_priority_and_address() {
 
 #[test]
 fn a_mask_never_matches_the_other_frame_format() {
-    const INPUTS: [Input; 2] =
-        [Input::optional(0x190, 1).with_mask(0x7F0), Input::optional(EXTENDED | 0x190, 1).with_mask(0x7F0)];
+    const INPUTS: [Input; 2] = [
+        Input::optional(0x190, 1, ms(300)).with_mask(0x7F0),
+        Input::optional(EXTENDED | 0x190, 1, ms(300)).with_mask(0x7F0),
+    ];
     let (machine, seen) = watching(&INPUTS);
     machine.commission();
     assert_eq!(seen[0].get().0, None);
@@ -68,7 +70,7 @@ fn a_mask_never_matches_the_other_frame_format() {
 
 #[test]
 fn a_frame_reaches_each_input_that_matches_it() {
-    const INPUTS: [Input; 2] = [ENGINE, Input::optional(EEC1, 1)];
+    const INPUTS: [Input; 2] = [ENGINE, Input::optional(EEC1, 1, ms(300))];
     let (machine, seen) = watching(&INPUTS);
     machine.set_input(ENGINE, &[1], SENSOR_PERIOD);
     machine.commission();

@@ -46,7 +46,7 @@ fn long_inputs_outputs_and_commands_survive_a_failover() {
 
 #[test]
 fn frames_of_all_sizes_share_a_machine() {
-    const INPUTS: &[Input] = &[Input::optional(0x190, 3), Input::optional(0x191, 13), PROFILE];
+    const INPUTS: &[Input] = &[Input::optional(0x190, 3, ms(300)), Input::optional(0x191, 13, ms(300)), PROFILE];
     const OUTPUTS: &[Output] = &[Output::new(0x290, 3, ms(50)), Output::new(0x291, 13, ms(50)), ECHO];
     let machine = blank_with(LONG.with_inputs(INPUTS).with_outputs(OUTPUTS), 2, |board| {
         Box::new(move |cycle| {
@@ -81,7 +81,7 @@ fn a_long_frame_takes_its_time_on_the_bus() {
     // 512 bits at 2 Mbit/s, after an arbitration at 500 kbit/s.
     const FRAME_TIME: std::ops::Range<u64> = 300..420;
     const FRAMES: u64 = 200;
-    const LAST: Input = Input::optional(0x185, 1);
+    const LAST: Input = Input::optional(0x185, 1, ms(300));
     let machine = blank_with(settings(1, FD_BUS).with_inputs(&[LAST]), 4, |_| {
         Box::new(|cycle| _ = cycle.count(LAST) > 0 && cycle.send(STATUS, &[], TIMEOUT))
     });

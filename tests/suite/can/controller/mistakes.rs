@@ -6,10 +6,11 @@ use super::*;
 
 #[test]
 fn wrong_settings_are_refused_with_their_fix() {
-    const LONG: &[Input] = &[Input::optional(0x182, 9)];
+    const LONG: &[Input] = &[Input::optional(0x182, 9, ms(300))];
+    const TIMELESS: &[Input] = &[Input::optional(0x182, 1, Duration::ZERO)];
     const RESTLESS: &[Output] = &[Output::new(0x202, 1, Duration::ZERO)];
     const IN_CLUSTER: &[Output] = &[Output::new(0x69F, 1, ms(50))];
-    const IN_SERVICE: &[Input] = &[Input::optional(HEALTH - 16, 1)];
+    const IN_SERVICE: &[Input] = &[Input::optional(HEALTH - 16, 1, ms(300))];
     let cases = [
         (SETTINGS.with_outputs(IN_CLUSTER), "0x69f is reserved"),
         (SETTINGS.with_inputs(IN_SERVICE), "0x6b0 is reserved"),
@@ -22,6 +23,7 @@ fn wrong_settings_are_refused_with_their_fix() {
         (SETTINGS.with_inputs(&[FLOW, FLOW]), "0x182 twice"),
         (SETTINGS.with_inputs(LONG), "at most 8 bytes"),
         (SETTINGS.with_outputs(RESTLESS), "period above 0"),
+        (SETTINGS.with_inputs(TIMELESS), "0x182 needs a timeout"),
         (SETTINGS.with_election_timeout(Duration(1000)), "`Duration::from_millis`"),
         (SETTINGS.with_snapshot_pages(0), "snapshot"),
     ];
@@ -39,9 +41,9 @@ fn wrong_settings_are_refused_with_their_fix() {
 #[test]
 fn wrong_settings_for_a_second_bus_long_frames_or_a_witness_are_refused_with_their_fix() {
     const ON_SECOND: &[Output] = &[SPEED.on_second_bus()];
-    const IN_CLUSTER: &[Input] = &[Input::optional(0x65F, 1).on_second_bus()];
-    const IN_SERVICE: &[Input] = &[Input::optional(HEALTH, 1).on_second_bus()];
-    const LONG: &[Input] = &[Input::optional(0x182, 64).on_second_bus()];
+    const IN_CLUSTER: &[Input] = &[Input::optional(0x65F, 1, ms(300)).on_second_bus()];
+    const IN_SERVICE: &[Input] = &[Input::optional(HEALTH, 1, ms(300)).on_second_bus()];
+    const LONG: &[Input] = &[Input::optional(0x182, 64, ms(300)).on_second_bus()];
     const TOO_LONG: &[Output] = &[Output::new(0x202, 65, ms(50))];
     const ON_BOTH: &[CommandInput<Command>] =
         &[CommandInput::new(SWITCH, 1, |_| None), CommandInput::new(NOTE, 1, |_| None).on_second_bus()];
@@ -81,7 +83,7 @@ fn wrong_pins_masks_and_pages_are_refused_with_their_fix() {
     const INTO_CLUSTER: &[Input] = &[FLOW.with_mask(0x0FF)];
     const BEYOND_SIZE: &[Input] = &[FLOW.with_page(1, 0xFF, 0)];
     const BEYOND_MASK: &[Input] = &[FLOW.with_page(0, 0x0F, 0x10)];
-    const SAME_PAGE: &[Input] = &[FLOW.with_page(0, 0xFF, 1), Input::optional(0x182, 2).with_page(0, 0xFF, 1)];
+    const SAME_PAGE: &[Input] = &[FLOW.with_page(0, 0xFF, 1), Input::optional(0x182, 2, ms(300)).with_page(0, 0xFF, 1)];
     const OVERLAPPING: &[CommandInput<Command>] =
         &[CommandInput::new(SWITCH, 1, |_| None), CommandInput::new(NOTE, 1, |_| None).with_mask(0x7F0)];
     const ONCE_AND_REPEATED: &[Output] = &[SPEED, Output::once(0x202, 2)];
@@ -111,7 +113,7 @@ fn a_product_that_uses_a_frame_or_a_pin_wrongly_never_drives() {
         (|cycle| _ = cycle.send(0x310, &[0; 9], TIMEOUT), Reason::InvalidFrame(0x310)),
         (|cycle| _ = cycle.send_on_second_bus(0x310, &[0], TIMEOUT), Reason::InvalidFrame(0x310)),
         (|cycle| _ = cycle.bytes(FLOW.on_second_bus()), Reason::Unlisted(0x182)),
-        (|cycle| _ = cycle.data(Input::optional(0x190, 1)), Reason::Unlisted(0x190)),
+        (|cycle| _ = cycle.data(Input::optional(0x190, 1, ms(300))), Reason::Unlisted(0x190)),
         (|cycle| cycle.set(Output::new(0x290, 1, ms(50)), &[0]), Reason::Unlisted(0x290)),
         (|cycle| cycle.set(SPEED, &[0]), Reason::OutputSize(0x202)),
         (|cycle| _ = cycle.send_once(ONCE, &[]), Reason::OutputSize(0x205)),

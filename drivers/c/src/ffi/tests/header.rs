@@ -19,8 +19,8 @@ use crate::counters::RawCounter;
 use crate::ffi::binding::{RawBinding, RawBoard, RawQueue};
 use crate::ffi::config::Addition;
 use crate::ffi::slots::{
-    COMMAND, LIVE, MONITORED, RawCommand, RawFrame, RawInputResults, RawInputSlot, RawMatch, RawOutputSlot, RawPin,
-    RawTimer, offset_after_data,
+    COMMAND, LIVE, MONITORED, OPTIONAL, RawCommand, RawFrame, RawInputResults, RawInputSlot, RawMatch, RawOutputSlot,
+    RawPin, RawTimer, offset_after_data,
 };
 use crate::ffi::{
     CrcFunction, EXTENDED, FD, NO_READ_BACK, RawApp, RawCan, RawCanFrame, RawFlash, RawHooks, RawLink, RawRs485,
@@ -124,7 +124,7 @@ fn conditions_of_additions() -> Vec<String> {
 fn conditions_of_controller() -> Vec<String> {
     let mut all = vec![
         format!("QUORING_SLOT_MONITORED == {MONITORED} && QUORING_SLOT_LIVE == {LIVE}"),
-        format!("QUORING_SLOT_COMMAND == {COMMAND}"),
+        format!("QUORING_SLOT_COMMAND == {COMMAND} && QUORING_SLOT_OPTIONAL == {OPTIONAL}"),
         format!("QUORING_QUEUED_HEADER == {}", CommandQueue::row_size(0)),
     ];
     layout!(all, RawFlashTiming, quoring_flash_timing_t: write_us, erase_us, erases_in_background);

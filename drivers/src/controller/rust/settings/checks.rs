@@ -62,5 +62,6 @@ const fn setup_error(mistake: Mistake) -> SetupError {
         Mistake::Page(frame) => SetupError::Page(frame.id),
         Mistake::Duplicate(frame) => SetupError::Duplicate(frame.id),
         Mistake::Period(frame) => SetupError::Period(frame.id),
+        Mistake::Timeout(frame) => SetupError::Timeout(frame.id),
     }
 }

@@ -34,7 +34,7 @@ type Bytes<const N: usize> = heapless::Vec<u8, N>;
 /// A machine cannot know its largest size.
 type Unbounded = Vec<u8>;
 
-const TRIP_SIZE: Input = Input::optional(0x190, 1);
+const TRIP_SIZE: Input = Input::optional(0x190, 1, ms(300));
 const TRIP: u32 = 0x191;
 
 fn heater_settings<C: Serialize + DeserializeOwned, const BYTES: usize, const FRAME: usize>()

@@ -120,7 +120,7 @@ fn a_command_rate_that_wears_out_the_flash_fails_the_test_after_ten_minutes() {
     let keypad = |minutes: u64| {
         let machine = blank(settings(1, BUS), 1);
         machine.commission();
-        machine.set_input(Input::optional(SWITCH, 1), &[1], ms(200));
+        machine.set_input(Input::optional(SWITCH, 1, ms(300)), &[1], ms(200));
         machine.run_for(seconds(60 * minutes));
     };
     keypad(3);

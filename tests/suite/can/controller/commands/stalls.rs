@@ -35,7 +35,7 @@ fn other_frames_do_not_crowd_out_a_command() {
 
 #[test]
 fn other_frames_do_not_crowd_out_a_command_on_the_second_bus() {
-    const METER: Input = Input::optional(0x184, 1).on_second_bus();
+    const METER: Input = Input::optional(0x184, 1, ms(300)).on_second_bus();
     const SECOND: &[CommandInput<Command>] = &{
         let [switch, note] = COMMANDS;
         [switch.on_second_bus(), note.on_second_bus()]

@@ -167,7 +167,7 @@ impl Bench {
 
     fn press(&mut self) {
         self.pressed_at = self.machine.now();
-        let keypad = Input::optional(KEYPAD, 1);
+        let keypad = Input::optional(KEYPAD, 1, ms(300));
         let keypad = if self.product.command_bus == 1 { keypad.on_second_bus() } else { keypad };
         match self.product.switch {
             Switch::Panel => self.send(&Command::Switch(self.wish)),

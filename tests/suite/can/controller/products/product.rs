@@ -22,7 +22,7 @@ pub(super) const SENSOR_TIMEOUT: Duration = ms(300);
 const SELECTOR: Input = Input::required(0x181, 1, SENSOR_TIMEOUT);
 const FLOW: Input = Input::required(0x182, 1, SENSOR_TIMEOUT);
 const STATUS: Input = Input::monitored(0x183, 1, SENSOR_TIMEOUT);
-const LEVEL: Input = Input::optional(0x184, 1);
+const LEVEL: Input = Input::optional(0x184, 1, ms(300));
 
 /// How the operator switches the pump.
 #[derive(Clone, Copy, PartialEq, Debug)]

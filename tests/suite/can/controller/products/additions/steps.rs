@@ -115,7 +115,7 @@ impl Bench {
 
     /// Returns the input with the identifier that its device uses now.
     pub(crate) fn sender_of(&self, input: Input) -> Input {
-        if input == ENGINE { Input::optional(self.engine_id, 1) } else { input }
+        if input == ENGINE { Input::optional(self.engine_id, 1, ms(300)) } else { input }
     }
 
     /// Without a fault, a command of any board's handle takes effect once.
