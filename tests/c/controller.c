@@ -96,6 +96,7 @@ static void reset_ram(void)
     board->config.flash.log_pages = 8;
     test.fed_us = world.now;
     quoring_omit_commissioning_and_repair(); /* unless the test adds them */
+    quoring_omit_stop_command();
 }
 
 static void new_board(uint8_t nodes)
@@ -639,6 +640,12 @@ static void add_twin(void)
     quoring_add_input(&test.other_input);
 }
 
+static void add_pin_without_release(void)
+{
+    static quoring_pin_t pin = {.drive_until = drive_until};
+    quoring_add_pin(&pin);
+}
+
 static void check_refusal(int line, int error, const char *words)
 {
     expect(__FILE__, line, words, open_board(), error);
@@ -671,6 +678,10 @@ static void wrong_settings_are_named(void)
     REFUSES(test.input.id = HEALTH_ID + 15, QUORING_E_ARGUMENT, "0x33F on the first bus matches frames of the cluster or maintenance");
     REFUSES(test.output.id = HEALTH_ID - 16, QUORING_E_ARGUMENT, "0x320 on the second bus matches");
     REFUSES(memset(&qctl, 0, sizeof qctl), QUORING_E_ARGUMENT, "call quoring_add_service()");
+    REFUSES(qctl.binding.tables.omits_stop = false, QUORING_E_ARGUMENT, "call quoring_add_stop_command()");
+    REFUSES(quoring_add_stop_command(memory, quoring_command_limit(&board->config) + 1), QUORING_E_TOO_LARGE, "the stop command is above");
+    REFUSES(parts.release_us = 0, QUORING_E_TIMEOUTS, "each pin needs `release_us`");
+    REFUSES(add_pin_without_release(), QUORING_E_TIMEOUTS, "QUORING_INSTANT_RELEASE");
     REFUSES(board->config.election_timeout_us = 0, QUORING_E_TIMEOUTS, "set `election_timeout_us`");
     REFUSES((add_keys(1, 0), test.filter_result = QUORING_E_TOO_LARGE), QUORING_E_TOO_LARGE, "too few filters");
     REFUSES(quoring_add_service(0x338, 0), QUORING_E_BUS, "`health_id`");
@@ -725,6 +736,18 @@ static void the_port_gets_one_filter_for_all_pages_of_a_command_input(uint32_t i
     if (is_set_up_before) EXPECT(quoring_add_command_fifo(add_exact_filter), id_mask ? QUORING_E_ARGUMENT : QUORING_OK);
     EXPECT(open_board(), QUORING_OK);
     CHECK(test.filters == 1 && test.filter_mask == (id_mask ? id_mask : is_set_up_before ? 0 : 0x7FF));
+}
+
+static void a_command_input_that_may_be_lost_gets_no_filter(void)
+{
+    new_board(1);
+    for (uint8_t key = 0; key < 2; key++) {
+        test.keys[key] = (quoring_command_input_t){.id = INPUT_ID + key, .size = 1, .may_be_lost = key};
+        quoring_add_command_input(&test.keys[key]);
+    }
+    quoring_add_stop_command(memory, quoring_command_limit(&board->config));
+    EXPECT(open_board(), QUORING_OK);
+    CHECK(test.filters == 1);
 }
 
 static void a_frame_of_the_product_must_not_have_a_reserved_identifier(void)
@@ -1112,6 +1135,7 @@ int main(void)
     wrong_settings_are_named();
     the_timeouts_are_derived_unless_they_are_set();
     for (int way = 0; way < 4; way++) the_port_gets_one_filter_for_all_pages_of_a_command_input(way / 2 ? 0x7F0 : 0, way % 2);
+    a_command_input_that_may_be_lost_gets_no_filter();
     a_frame_of_the_product_must_not_have_a_reserved_identifier();
     wrong_inputs_are_named();
     a_command_input_without_a_size_is_named();

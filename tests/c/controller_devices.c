@@ -52,6 +52,7 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
     ram.speed = (quoring_output_t){.id = SPEED_ID, .size = 1, .period_us = 50 * MS};
     (product.is_monitored ? quoring_add_monitored_input : quoring_add_input)(&ram.status);
     quoring_add_output(&ram.speed);
+    quoring_omit_stop_command();
     if (product.health_id) quoring_add_service(product.health_id, 0);
     else quoring_omit_commissioning_and_repair();
 }

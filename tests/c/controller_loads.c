@@ -23,11 +23,14 @@ static struct {
     quoring_timer_t timers[TIMERS];
 } ram;
 
+static const command_t stop = {.timer = TIMERS};
+
 static size_t apply(void *context, const void *bytes, size_t size, uint8_t *response)
 {
     const command_t *command = bytes;
     (void)size, (void)response;
-    ((uint64_t *)context)[command->timer] = quoring_entry(quoring_controller_node())->time_us + command->seconds * SECOND;
+    if (command->timer == stop.timer) memset(context, 0, sizeof ram.ends_us);
+    else ((uint64_t *)context)[command->timer] = quoring_entry(quoring_controller_node())->time_us + command->seconds * SECOND;
     return 0;
 }
 
@@ -51,6 +54,7 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
 {
     (void)context, (void)id, (void)firmware;
     quoring_omit_commissioning_and_repair();
+    quoring_add_stop_command(&stop, sizeof stop);
     config->cluster = 1;
     config->frame = 128;
     config->election_timeout_us = 500 * MS;
@@ -61,6 +65,7 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
     ram.timers[HEATER].deadline = end_of_heater;
     quoring_add_pin(&ram.compressor);
     for (int timer = 0; timer < TIMERS; timer++) {
+        ram.timed[timer].release_us = QUORING_INSTANT_RELEASE;
         quoring_add_pin(&ram.timed[timer]);
         quoring_add_timer(&ram.timers[timer]);
     }

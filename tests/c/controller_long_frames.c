@@ -17,6 +17,8 @@ static struct {
     quoring_output_t drive;
 } ram;
 
+static const uint8_t empty_recipe[1 + BYTES] = {TAG};
+
 static size_t apply(void *context, const void *command, size_t size, uint8_t *response)
 {
     (void)context, (void)response;
@@ -38,6 +40,7 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
     quoring_add_command_input(&ram.recipes);
     quoring_add_output(&ram.drive);
     quoring_omit_commissioning_and_repair();
+    quoring_add_stop_command(empty_recipe, 1u + recipe_size);
 }
 
 static void control(uint64_t now_us)

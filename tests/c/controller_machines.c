@@ -48,6 +48,8 @@ static unsigned boots;
 
 /* ---- The product ----------------------------------------------------------------------------- */
 
+static const uint8_t standstill[sizeof ram.speed] = {0};
+
 static size_t apply(void *context, const void *command, size_t size, uint8_t *response)
 {
     (void)response;
@@ -98,6 +100,7 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
         quoring_add_input(&ram.statuses[bus]);
         quoring_add_output(&ram.orders[bus]);
     }
+    quoring_add_stop_command(standstill, sizeof standstill);
     quoring_add_service(HEALTH_ID, 0);
     make_mistake(id, config);
 }

@@ -42,6 +42,7 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
 {
     (void)context, (void)id, (void)firmware;
     quoring_omit_commissioning_and_repair();
+    quoring_omit_stop_command();
     config->cluster = 1;
     config->frame = 128;
     config->election_timeout_us = 500 * MS;

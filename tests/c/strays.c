@@ -61,6 +61,7 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
 {
     (void)context, (void)id, (void)firmware;
     quoring_omit_commissioning_and_repair();
+    quoring_add_stop_command("\0", 1);
     config->cluster = 1;
     config->election_timeout_us = 500 * MS;
     config->lease_drift_ppm = 200;

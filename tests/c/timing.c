@@ -33,6 +33,7 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
     sensor = (quoring_input_t){.id = SENSOR_ID, .size = 8, .timeout_us = TIMEOUT_US};
     quoring_add_optional_input(&sensor);
     quoring_add_service(0x330, 0);
+    quoring_omit_stop_command();
 }
 
 static int count_erase(void *context, uint32_t offset)

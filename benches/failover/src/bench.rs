@@ -90,6 +90,7 @@ fn settings(options: Options) -> Settings<Registers> {
     }
     HEARTBEAT.set(Duration(options.heartbeat.into()));
     let settings = Settings::new(BOARDS as u8, bus, 0x330).with_inputs(&[SENSOR]).with_outputs(&[ACTUATOR]);
+    let settings = settings.without_stop_command().with_release(Duration::ZERO);
     let settings = settings.with_bus_load(options.load as u8).with_config(configure);
     match options.timeout {
         0 => settings,

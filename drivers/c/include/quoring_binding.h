@@ -74,10 +74,12 @@ typedef struct {
     void *inputs, *command_inputs, *outputs, *pins, *timers, *commands;
     quoring_queue_t *queue;
     const void *queue_code, *timer_code, *service_code;
+    const void *stop_command; /* or NULL */
+    size_t stop_size;
     uint32_t health_id;
     uint8_t service_flags;
     uint8_t data_bytes; /* QUORING_DATA_BYTES */
-    bool omits_service, is_open;
+    bool omits_service, omits_stop, is_open;
     uint32_t inbox[11];
     uint64_t service[40];
 } quoring_tables_t;

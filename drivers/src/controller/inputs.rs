@@ -114,6 +114,13 @@ impl Input {
         Self { may_be_lost, ..self }
     }
 
+    /// Returns whether its frames belong into the port's FIFO for commands, for a binding.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn uses_command_fifo(&self) -> bool {
+        matches!(self.kind, InputKind::Command) && !self.may_be_lost
+    }
+
     /// Compares only these bits of the identifier. [`Cycle::id`](super::Cycle::id) returns the
     /// identifier of the last frame. Frames from all matching senders overwrite each other.
     ///

@@ -28,7 +28,7 @@ const TIMER_TOLERANCE: Duration = Duration::from_millis(1);
 /// const COMPRESSOR: Pin = Pin::new(0)
 ///     .with_release(Duration::from_millis(50))
 ///     .with_min_off(Duration::from_secs(180));
-/// const HEATER: Pin = Pin::new(1);
+/// const HEATER: Pin = Pin::new(1).with_release(Duration::from_millis(10));
 /// ```
 ///
 /// # Start sequences
@@ -57,7 +57,7 @@ const TIMER_TOLERANCE: Duration = Duration::from_millis(1);
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Pin {
     pub(crate) number: u8,
-    release: Option<Duration>,
+    pub(crate) release: Option<Duration>,
     min_off: Duration,
 }
 
@@ -69,7 +69,7 @@ impl Pin {
         Self { number, release: None, min_off: Duration::ZERO }
     }
 
-    /// Sets how long the load takes to turn off; by default, the time in
+    /// Sets how long the load takes to turn off. Without this call, the pin needs
     /// [`Settings::with_release`](super::Settings::with_release). The longest release time of all
     /// pins lengthens the election timeout.
     #[must_use]

@@ -64,7 +64,9 @@ use crate::typed::TypedState;
 /// # const FLOW: Input = Input::required(0x182, 1, Duration::from_millis(300));
 /// # const SETTINGS: Settings<Doser> = Settings::new(3, CanConfig::standard(0x680, 250_000), 0x6C0)
 /// #     .with_inputs(&[FLOW])
-/// #     .with_commands(&[CommandInput::new(0x300, 1, |data| Some(data[0] == 1))]);
+/// #     .with_commands(&[CommandInput::new(0x300, 1, |data| Some(data[0] == 1))])
+/// #     .with_stop_command(&false)
+/// #     .with_release(Duration::ZERO);
 /// # fn control(cycle: &mut Cycle<'_, Doser>) { if cycle.state().is_on { cycle.drive_pin() } }
 ///
 /// let machine = Machine::new(SETTINGS, control); // the same as in your firmware
@@ -133,7 +135,7 @@ impl<S: TypedState + Default + 'static> Machine<S> {
     /// #     fn apply(&mut self, _: ()) {}
     /// # }
     /// # const BUS: CanConfig = CanConfig::standard(0x680, 250_000);
-    /// # const SETTINGS: Settings<Vent> = Settings::new(3, BUS, 0x6C0);
+    /// # const SETTINGS: Settings<Vent> = Settings::new(3, BUS, 0x6C0).without_stop_command();
     /// let is_open: &[std::cell::Cell<bool>; 3] = Box::leak(Box::default());
     /// let machine = Machine::with_factory(SETTINGS, move |board| {
     ///     move |cycle| if is_open[board].get() { cycle.unfit() }

@@ -23,6 +23,7 @@ int main(void)
     board.memory = memory;
     quoring_add_input(&input);
     quoring_add_output(&output);
+    quoring_add_stop_command("off", 3);
 #ifdef SERVICE
     quoring_add_service(0x330, 0);
 #endif

@@ -457,6 +457,7 @@ static void run_controller(void)
     quoring_add_input(&sensor);
     quoring_add_output(&drive);
     quoring_add_service(HEALTH_ID, 0);
+    quoring_omit_stop_command();
     assert(quoring_controller_open(&board, &config, control) == QUORING_OK);
     spawn(a_blank_controller_takes_its_id_after_a_short_and_then_drives, NULL, CALLER_PRIORITY);
     for (;;) {

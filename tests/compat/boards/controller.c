@@ -137,6 +137,9 @@ int main(int count, char **words)
     quoring_add_input(&sensor);
     quoring_add_output(&actuator);
     quoring_add_service(HEALTH_ID, 0);
+#if QUORING_VERSION >= 200
+    quoring_omit_stop_command();
+#endif
     if (quoring_controller_open(&board, &config, control) != QUORING_OK) return 2;
     printf("started\n");
     fflush(stdout);

@@ -83,6 +83,7 @@ int main(int count, char **words)
     quoring_add_command_input(&tool);
 #if QUORING_VERSION >= 200
     quoring_omit_commissioning_and_repair();
+    quoring_omit_stop_command();
 #endif
     if (quoring_controller_open(&board, &config, control) != QUORING_OK) return 2;
     run(4000);

@@ -58,6 +58,7 @@ enum Command {
     Dose(u8),
     Note(u16),
     Sample,
+    Stop,
 }
 
 impl TypedState for Pump {
@@ -74,6 +75,7 @@ impl TypedState for Pump {
                 (self.notes, self.last_note) = (self.notes + 1, note);
             }
             Command::Sample => self.sample = checks::next_sample(),
+            Command::Stop => (self.is_on, self.until) = (false, None),
         }
         self.notes
     }
@@ -121,7 +123,12 @@ const fn derived(boards: u8, bus: CanConfig) -> Settings<Pump> {
         CommandInput::new(NOTE, 2, |data| Some(Command::Note(u16::from_le_bytes([data[0], data[1]])))),
         CommandInput::new(SAMPLE, 0, |_| Some(Command::Sample)),
     ];
-    Settings::new(boards, bus, HEALTH).with_inputs(&[FLOW, DRIVE]).with_outputs(&[SPEED]).with_commands(COMMANDS)
+    bare(boards, bus).with_inputs(&[FLOW, DRIVE]).with_outputs(&[SPEED]).with_commands(COMMANDS)
+}
+
+/// Returns settings with only the declarations that every product needs.
+const fn bare(boards: u8, bus: CanConfig) -> Settings<Pump> {
+    Settings::new(boards, bus, HEALTH).with_stop_command(&Command::Stop).with_release(Duration::ZERO)
 }
 
 const SETTINGS: Settings<Pump> = settings(3, BUS);

@@ -5,6 +5,9 @@ enum { STATUS_CYCLE_US = 100 * MS };
 enum { SILENCE_US = 500 * MS }; /* a device that is silent for this long counts as failed */
 enum { FILL = 1, PRESS };       /* the first byte of a command */
 
+/* The controller applies it if it may have lost a key press. */
+static const uint8_t stop_command[] = {PRESS, STOP};
+
 pump_t pump;
 const quoring_can_t pump_bus = {.first_id = FIRST_ID, .bit_rate = BIT_RATE};
 
@@ -41,6 +44,7 @@ void pump_configure(quoring_config_t *config)
     quoring_add_monitored_input(&pump.drive_faults); /* a drive may be silent until it is commanded */
     quoring_add_command_input(&pump.key);
     quoring_add_output(&pump.drive);
+    quoring_add_stop_command(stop_command, sizeof stop_command);
     quoring_add_service(HEALTH_ID, 0);
 }
 

@@ -106,6 +106,14 @@ int quoring_add_command_fifo(int (*add_filter)(uint8_t bus, uint32_t id, uint8_t
     return quoring_binding_add_command_fifo(&qctl.binding);
 }
 
+void quoring_add_stop_command(const void *bytes, size_t size)
+{
+    qctl.binding.tables.stop_command = bytes;
+    qctl.binding.tables.stop_size = size;
+}
+
+void quoring_omit_stop_command(void) { qctl.binding.tables.omits_stop = true; }
+
 void quoring_add_service(uint32_t health_id, uint8_t flags)
 {
     qctl.binding.tables.health_id = health_id;

@@ -127,12 +127,17 @@ void quoring_add_output_on_change(quoring_output_t *output, quoring_change_t *ch
 /* ---- Pins and timers -------------------------------------------------------------------------
  * Add them before quoring_controller_open(). */
 
+/* The release time of a load that turns off at once. The controller does not open with a
+ * `release_us` of 0, which is that of a forgotten field. */
+enum { QUORING_INSTANT_RELEASE = 1 };
+
 /* An output pin besides that of quoring_board_t. Only the lease holder drives it, and a hardware
  * timer switches it off with the lease, even if the program hangs. For a minimum off time on the
  * board's pin, leave `drive_until` of the board NULL, and add that function as such a pin. */
 typedef struct quoring_pin {
     void (*drive_until)(uint64_t end_us); /* such as quoring_stm32_drive_pin1_until() */
-    /* The load's turn-off time. If you call quoring_derive_timeouts(), pass the longest one. */
+    /* The load's turn-off time, or QUORING_INSTANT_RELEASE. If you call quoring_derive_timeouts(),
+     * pass the longest one. */
     uint32_t release_us;
     /* The load stays off for this long, whatever has switched it off: `control`, a late lease, a
      * failover or a restart. A board cannot know when another one has last driven the load. So it
@@ -164,6 +169,19 @@ typedef struct quoring_timer {
 /* It needs quoring_add_time(). For the time of the deadlines, see quoring_cluster_time(). */
 void quoring_add_timer(quoring_timer_t *timer);
 
+/* ---- The stop command ------------------------------------------------------------------------
+ * The controller does not open without one of these two calls. */
+
+/* Names the command that the controller applies when it cannot be sure that it has obeyed all
+ * others. These are the bytes that `apply` gets, with the tag of a command input. They must stay
+ * valid and unchanged. The command must be safe in any state, and harmless if it is applied twice.
+ * Usually it is the operator's STOP. */
+void quoring_add_stop_command(const void *bytes, size_t size);
+
+/* Declares that no command switches an output off, because the outputs follow only the inputs. A
+ * lost command then causes only a warning. */
+void quoring_omit_stop_command(void);
+
 /* ---- Commands from a tool --------------------------------------------------------------------
  * Add the command inputs before quoring_controller_open().
  *
@@ -185,6 +203,9 @@ typedef struct quoring_command_input {
     uint8_t size, flags, bus; /* as for an input. All command inputs must be on the same bus */
     uint8_t tag;              /* unless 0, `apply` gets this byte before the `size` data bytes */
     uint32_t within_us;       /* a leader accepts it within this time, or never; 0 for three election timeouts, but at least 600 ms */
+    /* A lost frame is harmless, as for a backlight, and causes no stop. The frames do not use the
+     * command FIFO, so they can change places with other commands. */
+    bool may_be_lost;
 
     quoring_input_slot_t own;
 } quoring_command_input_t;
@@ -345,7 +366,7 @@ typedef struct {
     int (*send_until[2])(const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us);
 
     /* For an output pin, a function such as quoring_stm32_drive_until(), and the output's turn-off
-     * time. */
+     * time or QUORING_INSTANT_RELEASE. */
     void (*drive_until)(uint64_t end_us);
     uint32_t release_us;
 

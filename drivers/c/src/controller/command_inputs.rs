@@ -6,10 +6,9 @@ use quoring::parts::controller::{
 };
 
 use super::declarations::{self, flags};
-use super::setup::Refusal;
+use super::setup::{Refusal, command_limit};
 use super::{BindingPointer, CBinding, Tables};
 use crate::code::{Code, require};
-use crate::config::Settings;
 use crate::ffi::binding::RawQueue;
 use crate::ffi::slots::CInput;
 
@@ -28,7 +27,7 @@ pub fn add_fifo(raw: BindingPointer) -> Result<(), Code> {
     let tables = raw.tables()?;
     // Commands in two FIFOs would lose their order.
     let has_mask = |input: CInput| input.slot.matching.get().is_some_and(|matching| matching.id_mask.get() != 0);
-    require(!tables.command_inputs().any(has_mask), Code::E_ARGUMENT)?;
+    require(!fifo_inputs(tables).any(has_mask), Code::E_ARGUMENT)?;
     add_filters(tables, &|queue, frame, _| queue.add_exact_filter(frame.bus, frame.id, flags(frame)))
 }
 
@@ -36,10 +35,14 @@ pub fn note_overrun(raw: BindingPointer) -> Result<(), Code> {
     raw.tables()?.command_queue().map(|queue| queue.note_overrun()).ok_or(Code::E_ARGUMENT)
 }
 
+fn fifo_inputs(tables: &Tables) -> impl Iterator<Item = CInput> {
+    tables.command_inputs().filter(|input| !input.may_be_lost())
+}
+
 /// Passes each identifier with its mask to `add`. The pages of one identifier share a filter.
 fn add_filters(tables: &Tables, add: &dyn Fn(&RawQueue, FrameAddress, u32) -> Code) -> Result<(), Code> {
     let Some(queue) = tables.queue.get() else { return Ok(()) };
-    let filters = || tables.command_inputs().map(|input| declarations::input(&input).filter());
+    let filters = || fifo_inputs(tables).map(|input| declarations::input(&input).filter());
     for (position, filter @ (frame, mask)) in filters().enumerate() {
         if filters().position(|other| other == filter) == Some(position) {
             add(queue, frame, mask).check()?;
@@ -52,8 +55,7 @@ fn add_filters(tables: &Tables, add: &dyn Fn(&RawQueue, FrameAddress, u32) -> Co
 /// Checks the size of each command, and gives the frames the port's second FIFO.
 fn open(binding: &mut CBinding) -> Result<(), Refusal> {
     let tables = binding.tables;
-    // The start of the node names an invalid configuration.
-    let limit = Settings::new(&binding.raw().config.as_input()).map_or(usize::MAX, |it| it.sizes.command_limit());
+    let limit = command_limit(binding);
     if let Some(input) = tables.command_inputs().find(|input| command_size(input) > limit) {
         return Err(Refusal::CommandSize(declarations::address_of(input.frame)));
     }

@@ -23,7 +23,7 @@ pub(super) const fn address_of(frame: &RawFrame) -> FrameAddress {
 }
 
 #[inline(always)] // An interrupt then reads only the identifier of most inputs.
-pub(super) fn input(&CInput { frame, slot, .. }: &CInput) -> Input {
+pub(super) fn input(raw @ &CInput { frame, slot, .. }: &CInput) -> Input {
     let (kind, time) = (slot.kind.get(), frame.time_us.get());
     let kind = match kind {
         _ if kind & COMMAND != 0 => InputKind::Command,
@@ -32,7 +32,8 @@ pub(super) fn input(&CInput { frame, slot, .. }: &CInput) -> Input {
         _ if kind & MONITORED != 0 => InputKind::Monitored,
         _ => InputKind::Required,
     };
-    let input = Input::of_kind(kind, address_of(frame), frame.size.get(), micros(time));
+    let input =
+        Input::of_kind(kind, address_of(frame), frame.size.get(), micros(time)).with_harmless_loss(raw.may_be_lost());
     let Some(matching) = slot.matching.get() else { return input };
     let mask = Some(matching.id_mask.get()).filter(|&mask| mask != 0).unwrap_or(u32::MAX);
     input.with_mask(mask).with_page(matching.position.get(), matching.mask.get(), matching.value.get())

@@ -10,7 +10,7 @@ use quoring::{ClusterId, Config, NodeId, NodeSet};
 use super::declarations::{self, address, micros};
 use super::{BindingPointer, CBinding, Tables, maintenance};
 use crate::code::Code;
-use crate::config::{AddedLink, RawConfig};
+use crate::config::{AddedLink, RawConfig, Settings};
 use crate::ffi::RawCan;
 use crate::ffi::binding::RawBoard;
 use crate::settings::set_timeouts;
@@ -26,6 +26,11 @@ pub(super) enum Refusal {
     Callback,
     /// There is an output or a pin, but no lease.
     NoDrift,
+    /// A pin has the release time 0, which is that of a forgotten field.
+    NoRelease,
+    NoStopCommand,
+    /// The stop command exceeds the node's limit.
+    StopSize,
     /// Two inputs have one `quoring_match_t`.
     SharedMatch,
     /// The commands of this command input exceed the node's limit.
@@ -45,15 +50,17 @@ impl Refusal {
     const fn code(self) -> Code {
         match self {
             Self::Config(code) | Self::CommandFifo(code) | Self::Timer(code) => code,
-            Self::Declaration(Mistake::Frame(_)) | Self::CommandSize(_) => Code::E_TOO_LARGE,
-            Self::Declaration(Mistake::Period(_) | Mistake::Timeout(_)) | Self::NoDrift | Self::NoTimeout => {
-                Code::E_TIMEOUTS
-            }
+            Self::Declaration(Mistake::Frame(_)) | Self::CommandSize(_) | Self::StopSize => Code::E_TOO_LARGE,
+            Self::Declaration(Mistake::Period(_) | Mistake::Timeout(_))
+            | Self::NoDrift
+            | Self::NoRelease
+            | Self::NoTimeout => Code::E_TIMEOUTS,
             Self::Declaration(Mistake::HealthId | Mistake::BitRate | Mistake::CommandBuses | Mistake::NoBus(_)) => {
                 Code::E_BUS
             }
             Self::Declaration(Mistake::Reserved(_) | Mistake::Page(_) | Mistake::Duplicate(_))
             | Self::SharedMatch
+            | Self::NoStopCommand
             | Self::NoMaintenance => Code::E_ARGUMENT,
             Self::Callback => Code::E_CALLBACK,
             Self::Voters => Code::E_NODES,
@@ -110,13 +117,24 @@ fn check(binding: &mut CBinding) -> Result<(), Refusal> {
     if config.election_timeout_us == 0 {
         derive_timeouts(binding, board, config)?;
     }
-    tables.parts.queue.get().map_or(Ok(()), |queue| (queue.open)(binding))
+    tables.parts.queue.get().map_or(Ok(()), |queue| (queue.open)(binding))?;
+    match tables.stop_command() {
+        Some(command) => Refusal::StopSize.unless(command.len() <= command_limit(binding)),
+        None => Refusal::NoStopCommand.unless(tables.omits_stop.get() != 0),
+    }
 }
 
 fn check_board(tables: &Tables, board: &RawBoard, config: &RawConfig) -> Result<(), Refusal> {
     Refusal::Callback.unless(tables.pins().all(|pin| pin.drive_until.get().is_present()))?;
+    let is_declared = !board.drive_until.is_present() || board.release_us != 0;
+    Refusal::NoRelease.unless(is_declared && tables.pins().all(|pin| pin.release_us.get() != 0))?;
     let drives = board.drive_until.is_present() || tables.pins().next().is_some() || tables.outputs().next().is_some();
     Refusal::NoDrift.unless(!drives || config.lease_drift_ppm != 0)
+}
+
+/// Returns the size of the largest command. The start of the node names an invalid configuration.
+pub(super) fn command_limit(binding: &mut CBinding) -> usize {
+    Settings::new(&binding.raw().config.as_input()).map_or(usize::MAX, |it| it.sizes.command_limit())
 }
 
 fn derive_timeouts(binding: &mut CBinding, board: &RawBoard, config: &RawConfig) -> Result<(), Refusal> {

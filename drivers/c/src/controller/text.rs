@@ -86,6 +86,14 @@ fn refusal_text(refusal: Refusal) -> Text {
               `reset`. A pin needs `drive_until`"
         ),
         Refusal::NoDrift => text!(c"an output or a pin needs `lease_drift_ppm`"),
+        Refusal::NoRelease => {
+            text!(c"each pin needs `release_us`: the time that its load takes to turn off, or QUORING_INSTANT_RELEASE")
+        }
+        Refusal::NoStopCommand => text!(
+            c"call quoring_add_stop_command() with the command that makes the product safe, or \
+              quoring_omit_stop_command() if the outputs follow only the inputs"
+        ),
+        Refusal::StopSize => text!(c"the stop command is above quoring_command_limit(): raise `frame` on all nodes"),
         Refusal::SharedMatch => text!(c"each input needs a quoring_match_t of its own"),
         Refusal::CommandFifo(Code::E_TOO_LARGE) => {
             text!(c"the port has too few filters for the command inputs: combine them with pages or an `id_mask`")

@@ -57,10 +57,13 @@ pub struct RawTables<Parts, Timer: 'static> {
     pub commands: Link<RawCommand>,
     pub queue: Link<RawQueue>,
     pub parts: Parts,
+    pub(super) stop_command: Cell<*const u8>,
+    pub(super) stop_size: Cell<usize>,
     pub health_id: Cell<u32>,
     pub service_flags: Cell<u8>,
     pub(super) data_bytes: Cell<u8>,
     pub omits_service: Cell<u8>,
+    pub omits_stop: Cell<u8>,
     pub is_open: AtomicBool,
     pub inbox: MaintenanceInbox,
     pub maintenance: Opaque<Late<Maintenance>, 40>,
@@ -93,6 +96,13 @@ impl<Parts, Timer> RawTables<Parts, Timer> {
 
     pub fn timers(&self) -> impl Iterator<Item = &'static RawTimer<Timer>> + use<Parts, Timer> {
         iter::successors(self.timers.get(), |timer| timer.own.next.get())
+    }
+
+    /// Returns the bytes of the stop command, if the product has named one.
+    pub fn stop_command(&self) -> Option<&'static [u8]> {
+        let bytes = self.stop_command.get();
+        // SAFETY: the program keeps this many bytes there, and does not change them.
+        (!bytes.is_null()).then(|| unsafe { slice::from_raw_parts(bytes, self.stop_size.get()) })
     }
 
     pub fn command_queue(&self) -> Option<CommandQueue<'static>> {

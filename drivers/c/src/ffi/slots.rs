@@ -142,6 +142,12 @@ impl CInput {
         if self.results.is_none() { unsafe { self.frame.tag.get().assume_init() } } else { 0 }
     }
 
+    /// Returns whether it is a command input with `may_be_lost`.
+    pub fn may_be_lost(&self) -> bool {
+        // SAFETY: in a command input, that field follows the first fields.
+        self.results.is_none() && unsafe { self.raw.add(1).cast::<u8>().read() } != 0
+    }
+
     /// Lends the state and the product's `data`. `access` must not call the program.
     pub fn update(&self, access: impl FnOnce(&mut InputState, &mut [u8])) {
         // SAFETY: the input has as many bytes of data as its mailbox. No interrupt uses them, and
@@ -204,7 +210,7 @@ impl FrameLink {
     pub(super) unsafe fn command_inputs(&self) -> impl Iterator<Item = CInput> {
         self.walk(|raw| {
             // SAFETY: the header gives a static command input these parts.
-            let (frame, slot) = unsafe { (&*raw, &*after_data::<RawInputSlot>(raw, 0)) };
+            let (frame, slot) = unsafe { (&*raw, &*after_data::<RawInputSlot>(raw, size_of::<bool>())) };
             (CInput { frame, slot, results: None, received: &[], raw }, &slot.next)
         })
     }

@@ -148,7 +148,7 @@ static void set_pin(uint8_t number, uint64_t end_us)
         if (number_of(pin) == number) release_us = pin->release_us;
     }
     uint64_t now_us = clock_of(qrig_entered());
-    if (!release_us) firmware.pins[number].load_end_us = end_us;
+    if (release_us <= QUORING_INSTANT_RELEASE) firmware.pins[number].load_end_us = end_us;
     else if (now_us < later(end_us, firmware.pins[number].end_us)) firmware.pins[number].load_end_us = later(now_us, end_us) + release_us;
     firmware.pins[number].end_us = end_us;
 }
@@ -246,6 +246,7 @@ static void open_controller(board_t *board)
         .memory_size = board->memory_size,
         .send_until = {wires[0].can ? send_on_first : NULL, wires[1].can && qrig_has_second_link(board) ? send_on_second : NULL},
         .drive_until = board->config.lease_drift_ppm ? drive_0 : NULL,
+        .release_us = QUORING_INSTANT_RELEASE,
         .is_begin_pressed = is_begin_pressed,
         .is_erase_pressed = is_erase_pressed,
         .reset = reset,

@@ -51,18 +51,21 @@ impl TypedState for Room {
     type Reply = ();
 
     fn apply_with_context(&mut self, command: Command, context: CommandContext) {
-        // In the first second of a new cluster, `time()` can fail, and the command is ignored.
-        let Ok(now) = context.time() else { return };
-        match command {
-            Command::SwitchOff => *self = Self { run_seconds: self.run_seconds, ..Self::default() },
-            Command::Cool { set_point } => {
+        match (command, context.time()) {
+            (Command::SwitchOff, _) => {
+                *self = Self { run_seconds: self.run_seconds, ..Self::default() };
+            }
+            (Command::Cool { set_point }, Ok(now)) => {
                 self.set_point = Some(set_point);
                 self.next_defrost.get_or_insert(now + DEFROST_PERIOD);
             }
-            Command::StartDefrost if self.set_point.is_some() => self.start_defrost(now),
-            Command::StartDefrost => {}
-            Command::EndDefrost => self.heater_end = None,
-            Command::SaveRunTime { seconds } => self.run_seconds = self.run_seconds.max(seconds),
+            (Command::StartDefrost, Ok(now)) if self.set_point.is_some() => self.start_defrost(now),
+            // In the first second of a new cluster, `time()` can fail, and these two are ignored.
+            (Command::Cool { .. } | Command::StartDefrost, _) => {}
+            (Command::EndDefrost, _) => self.heater_end = None,
+            (Command::SaveRunTime { seconds }, _) => {
+                self.run_seconds = self.run_seconds.max(seconds);
+            }
         }
     }
 
@@ -116,7 +119,8 @@ pub const SETTINGS: Settings<Room> =
             [1, set_point, ..] => Some(Command::Cool { set_point: set_point.cast_signed() }),
             [2, ..] => Some(Command::StartDefrost),
             _ => None,
-        })]);
+        })])
+        .with_stop_command(&Command::SwitchOff);
 
 /// The door switch, which is wired to all boards.
 #[derive(Clone, Copy, PartialEq, Eq)]

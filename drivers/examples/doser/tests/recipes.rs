@@ -114,7 +114,9 @@ mod two_timers {
     use serde::{Deserialize, Serialize};
 
     const BASE: Settings<Doser> = Settings::new(3, CanConfig::standard(0x680, 500_000), 0x6C0)
-        .with_commands(&[CommandInput::new(0x210, 1, |data| Some(data[0]))]);
+        .with_commands(&[CommandInput::new(0x210, 1, |data| Some(data[0]))])
+        .with_stop_command(&0)
+        .with_release(Duration::ZERO);
 
     // ANCHOR: timers
     #[derive(Default, Serialize, Deserialize)]
@@ -142,7 +144,7 @@ mod two_timers {
 
         fn apply_with_context(&mut self, seconds: u8, context: CommandContext) {
             let after = |seconds| context.time().ok().map(|now| now + Duration::from_secs(seconds));
-            (self.valve_end, self.horn_end) = (after(seconds.into()), after(1));
+            (self.valve_end, self.horn_end) = (after(seconds.into()), after(seconds.min(1).into()));
             self.next_flush = after(3600);
         }
 

@@ -260,6 +260,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
             send: &mut |frame, end| self.hardware.borrow_mut().send_until(frame, end).map(|sent| sent.is_ok()),
             pins: self.settings.pins,
             pin_states: self.pins,
+            lacks_release: self.settings.lacks_release(),
             failure: Cell::new(None),
         };
         control(&mut cycle);

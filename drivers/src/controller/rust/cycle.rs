@@ -56,6 +56,7 @@ pub struct Cycle<'c, S: TypedState> {
     pub(super) send: SendFrame<'c>,
     pub(super) pins: &'c [Pin],
     pub(super) pin_states: &'c mut [PinState],
+    pub(super) lacks_release: bool,
     /// Why the product has failed in this cycle. Reading an input can set it.
     pub(super) failure: Cell<Option<Reason>>,
 }
@@ -201,8 +202,8 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// Keeps a pin on, so that its load is off at `end`: a hardware timer switches the pin off
     /// [the release time](Pin::with_release) earlier.
     pub fn drive_until(&mut self, pin: Pin, end: Instant) {
-        if let Some(state) = self.pin_row(pin).and_then(|row| self.pin_states.get_mut(row)) {
-            state.request(end);
+        if let Some(row) = self.pin_row(pin) {
+            self.request_pin(row, end);
         }
     }
 
@@ -218,9 +219,7 @@ impl<'c, S: TypedState> Cycle<'c, S> {
 
     /// Like [`drive_until`](Self::drive_until), for the only pin, or the first one of the settings.
     pub const fn drive_pin_until(&mut self, end: Instant) {
-        if let Some(state) = self.pin_states.first_mut() {
-            state.request(end);
-        }
+        self.request_pin(0, end);
     }
 
     /// Reports that one of your own checks has failed. The board is unhealthy until a cycle passes
@@ -337,6 +336,14 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         };
         self.fail(reason(output.address.id));
         None
+    }
+
+    const fn request_pin(&mut self, row: usize, end: Instant) {
+        if self.lacks_release {
+            self.fail(Reason::NoRelease);
+        } else if row < self.pin_states.len() {
+            self.pin_states[row].request(end);
+        }
     }
 
     fn pin_row(&self, pin: Pin) -> Option<usize> {

@@ -68,6 +68,8 @@ pub enum Reason {
     /// The product has had a command of more than this many bytes, which can never be sent. The
     /// board is unhealthy until its next reset.
     OversizedCommand(usize),
+    /// The product drives the default pin, but the settings have no release time.
+    NoRelease,
 }
 
 /// A misconfiguration or fault that does not stop a board. A `u32` is the identifier of a frame.
@@ -159,6 +161,7 @@ impl fmt::Display for Reason {
                  FD, and an identifier that is neither reserved nor that of an output; remote frames are not supported"
             ),
             Self::UnlistedPin(number) => write!(f, "the product uses pin {number}: add it to `with_pins`"),
+            Self::NoRelease => SetupError::NoRelease(0).fmt(f),
             Self::UnlistedTimer => f.write_str(
                 "list each deadline that ends an output in `with_timers`, and pass it to `deadline_of` instead of \
                  calling `deadline`",

@@ -9,7 +9,7 @@ use quoring_ports::Medium;
 
 use super::SetupError;
 use super::{Board, CommandInput, FlashTiming, IdMask, Input, Output, Pin};
-use crate::parts::controller::{BoardTiming, CycleSettings, DEFAULT_BUS_LOAD, FrameAddress, InputKind, ReservedIds};
+use crate::parts::controller::{BoardTiming, CycleSettings, DEFAULT_BUS_LOAD, FrameAddress, ReservedIds};
 use crate::transport::can::CanConfig;
 use crate::typed::TypedState;
 
@@ -43,13 +43,16 @@ pub struct Settings<S: TypedState + 'static, const BYTES: usize = 64, const FRAM
     /// `None` until the product has declared whether it has one.
     pub(crate) stop_command: Option<Option<&'static S::Command>>,
     pub(crate) pins: &'static [Pin],
+    /// Whether the product has listed its pins. It need not use the default pin.
+    lists_pins: bool,
     #[cfg(feature = "time")]
     pub(super) timers: Option<&'static [DeadlineOf<S>]>,
     pub(super) is_repeat: Option<RepeatFilter<S>>,
     election_timeout: Option<Duration>,
     bus_load: u8,
     pub(crate) drift_ppm: u32,
-    pub(crate) release: Duration,
+    /// The release time of each pin without its own, if the product has declared one.
+    release: Option<Duration>,
     pub(crate) snapshot_pages: u16,
     configure: fn(&mut Config),
 }
@@ -61,6 +64,9 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     /// identifier of `bus`, and `health_id - 16..health_id + 16`. `health_id` is a multiple of 16.
     ///
     /// On a J1939 bus, 11-bit identifiers for both ranges cannot collide with any parameter group.
+    ///
+    /// Each product must also call [`with_stop_command`](Self::with_stop_command) or
+    /// [`without_stop_command`](Self::without_stop_command).
     #[must_use]
     pub const fn new(boards: u8, bus: CanConfig, health_id: u32) -> Self {
         Self {
@@ -76,13 +82,14 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
             commands: &[],
             stop_command: None,
             pins: ONE_PIN,
+            lists_pins: false,
             #[cfg(feature = "time")]
             timers: None,
             is_repeat: None,
             election_timeout: None,
             bus_load: DEFAULT_BUS_LOAD,
             drift_ppm: 200,
-            release: Duration::ZERO,
+            release: None,
             snapshot_pages: 1,
             configure: |_| {},
         }
@@ -116,10 +123,11 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         Self { outputs, ..self }
     }
 
-    /// Sets the output pins. By default, there is only pin 0.
+    /// Sets the output pins. By default, there is only pin 0. Each pin needs
+    /// [a release time](Self::with_release).
     #[must_use]
     pub const fn with_pins(self, pins: &'static [Pin]) -> Self {
-        Self { pins, ..self }
+        Self { pins, lists_pins: true, ..self }
     }
 
     /// Gives each deadline that ends an output a local timer of its own, for
@@ -132,7 +140,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     ///
     /// ```
     /// # use quoring::controller::{CanConfig, Cycle, Pin, Settings};
-    /// # use quoring::Timestamp;
+    /// # use quoring::{Duration, Timestamp};
     /// # const BUS: CanConfig = CanConfig::standard(0x680, 250_000);
     /// # #[derive(Default, serde::Serialize, serde::Deserialize)]
     /// struct Doser { valve_end: Option<Timestamp>, horn_end: Option<Timestamp> }
@@ -146,6 +154,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     /// const HORN: Pin = Pin::new(1);
     /// const SETTINGS: Settings<Doser> = Settings::<Doser>::new(3, BUS, 0x6C0)
     ///     .with_pins(&[VALVE, HORN])
+    ///     .with_release(Duration::from_millis(5))
     ///     .with_timers(&[|doser| doser.valve_end, |doser| doser.horn_end]);
     ///
     /// fn control(cycle: &mut Cycle<Doser>) {
@@ -195,6 +204,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     ///
     /// const SETTINGS: Settings<Heater> = Settings::<Heater>::new(3, BUS, 0x6C0)
     ///     .with_commands(&[CommandInput::new(0x210, 1, |it| Some(Command::Switch(it[0] == 1)))])
+    ///     .with_stop_command(&Command::Trip)
     ///     .with_repeat_filter(|heater, command| match command {
     ///         Command::Switch(position) => *position == heater.switch,
     ///         Command::Trip => false,
@@ -244,10 +254,10 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
 
     /// Sets the release time: how long the load on a pin takes to turn off. The pin goes off this
     /// much earlier, both at a deadline and before another board takes over. A [`Pin`] can have its
-    /// own.
+    /// own. A product that drives a pin must declare one of the two, even as `Duration::ZERO`.
     #[must_use]
     pub const fn with_release(self, release: Duration) -> Self {
-        Self { release, ..self }
+        Self { release: Some(release), ..self }
     }
 
     /// Sets the bus load from the product's frames and other devices, in percent, up to 75. The
@@ -384,7 +394,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
             heartbeat_interval,
             release: self.longest_release(),
             drift_ppm: self.drift_ppm,
-            default_release: self.release,
+            default_release: self.default_release(),
             margin: board.margin(),
             port_margin: Duration::ZERO,
             has_wear: board.flash().geometry().erased.is_some(),
@@ -392,8 +402,18 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         }
     }
 
+    /// Returns the release time of each pin without its own.
+    pub(crate) fn default_release(&self) -> Duration {
+        self.release.unwrap_or(Duration::ZERO)
+    }
+
+    /// Returns whether the product has only the default pin, and no release time for it.
+    pub(super) const fn lacks_release(&self) -> bool {
+        !self.lists_pins && self.release.is_none()
+    }
+
     fn longest_release(&self) -> Duration {
-        self.pins.iter().map(|pin| pin.release_or(self.release)).fold(self.release, Duration::max)
+        self.pins.iter().filter_map(|pin| pin.release).fold(self.default_release(), Duration::max)
     }
 
     fn buses(&self) -> impl Iterator<Item = (u8, CanConfig)> {
@@ -415,7 +435,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         opaque(self.inputs.iter().copied().chain(live).chain(self.commands.iter().map(CommandInput::as_input)))
     }
 
-    /// Returns the identifiers of the command inputs on a bus, or else all others that a board must
+    /// Returns the identifiers for the command FIFO of a bus, or else all others that a board must
     /// receive there, besides those of the cluster.
     pub(super) fn filters(&self, bus: u8, are_commands: bool) -> impl Iterator<Item = IdMask> {
         // Each half is aligned, so that a hardware mask matches it exactly.
@@ -424,8 +444,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
             address: FrameAddress { id, bus, ..health },
             ..Input::optional(0, 0, Duration::ZERO).with_mask(!(HEALTH_IDS - 1))
         });
-        let is_wanted =
-            move |input: &Input| (input.address.bus, input.kind == InputKind::Command) == (bus, are_commands);
+        let is_wanted = move |input: &Input| (input.address.bus, input.uses_command_fifo()) == (bus, are_commands);
         opaque(
             maintenance.into_iter().chain(self.all_inputs()).filter(is_wanted).filter_map(|input| IdMask::of(&input)),
         )

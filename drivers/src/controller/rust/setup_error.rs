@@ -80,6 +80,10 @@ pub enum SetupError {
     Page(u32),
     /// The input with this identifier has the timeout 0.
     Timeout(u32),
+    /// The settings neither name a stop command, nor declare that the product has none.
+    NoStopCommand,
+    /// The pin with this number has no release time.
+    NoRelease(u8),
 }
 
 impl fmt::Display for SetupError {
@@ -106,6 +110,16 @@ impl fmt::Display for SetupError {
                  support it in `Board::drive_until`"
             ),
             Self::Page(id) => write!(f, "the page of the input {id:#x} needs a position below its size, and a value within its mask"),
+            Self::NoStopCommand => f.write_str(
+                "name the command that makes the product safe when a command may have been lost: add \
+                 `.with_stop_command(&Command::Stop)` to the settings, or `.without_stop_command()` if the outputs \
+                 follow only the inputs",
+            ),
+            Self::NoRelease(number) => write!(
+                f,
+                "pin {number} has no release time: add `.with_release(..)` to the settings or the pin, with the time \
+                 that its load takes to turn off, even if that is `Duration::ZERO`"
+            ),
             Self::Slots => f.write_str("there are too many inputs, outputs or timers: raise `SLOTS` of `Memory`"),
             Self::FlashTooSmall(pages) => {
                 write!(f, "the flash for the log is too small: give it {pages} pages or more")

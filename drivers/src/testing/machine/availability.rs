@@ -41,7 +41,8 @@ impl<S> Machine<S> {
     /// #     fn apply(&mut self, _: ()) {}
     /// # }
     /// # const BUS: CanConfig = CanConfig::standard(0x680, 250_000);
-    /// # const SETTINGS: Settings<Fan> = Settings::new(3, BUS, 0x6C0);
+    /// # const SETTINGS: Settings<Fan> =
+    /// #     Settings::new(3, BUS, 0x6C0).without_stop_command().with_release(Duration::ZERO);
     ///
     /// let machine = Machine::new(SETTINGS, |cycle| cycle.drive_pin());
     /// machine.commission();

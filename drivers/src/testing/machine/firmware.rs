@@ -78,7 +78,7 @@ impl BoardFirmware {
             outputs: outputs.filter_map(|address| Some((address.bus.into(), address.can_id()?))).collect(),
             releases: std::array::from_fn(|number| {
                 let pin = settings.pins.iter().find(|pin| usize::from(pin.number) == number);
-                pin.map_or(settings.release, |pin| pin.release_or(settings.release))
+                pin.and_then(|pin| pin.release).unwrap_or(settings.default_release())
             }),
             health_id: settings.health_id,
             snapshot_pages: settings.snapshot_pages,

@@ -53,9 +53,11 @@ impl IncidentCause {
             Reason::Flash | Reason::Setup(_) | Reason::Start(_) | Reason::Halted(_) | Reason::Witness(_) => {
                 Some(Self::Stop(reason))
             }
-            Reason::UnlistedPin(_) | Reason::UnlistedTimer | Reason::OutputKind(_) | Reason::OversizedCommand(_) => {
-                Some(Self::Misuse(reason))
-            }
+            Reason::UnlistedPin(_)
+            | Reason::NoRelease
+            | Reason::UnlistedTimer
+            | Reason::OutputKind(_)
+            | Reason::OversizedCommand(_) => Some(Self::Misuse(reason)),
             _ => None,
         });
         let warning = match report.warning {

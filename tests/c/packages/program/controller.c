@@ -166,6 +166,7 @@ int main(void)
     quoring_add_input(&sensor);
     quoring_add_output(&drive);
     quoring_add_service(HEALTH_ID, 0);
+    quoring_omit_stop_command();
     CHECK(quoring_controller_open(&board, new_board(0), control) == QUORING_OK);
     start_blank_nodes();
     run(5 * SECOND);

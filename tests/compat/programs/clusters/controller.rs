@@ -31,6 +31,7 @@ impl TypedState for Doser {
                 let end = |seconds: u64| Some((context.time().expect("a timestamp") + Duration::from_secs(seconds)).0);
                 self.ends = [end(seconds.into()), end(u64::from(seconds) + 2)];
             }
+            Command::Stop => self.ends = [None; 2],
         }
     }
 
@@ -54,7 +55,7 @@ const fn settings(boards: u8) -> Settings<Doser> {
         CommandInput::new(DOSE, 1, |data| Some(Command::Dose(data[0]))),
         CommandInput::new(TIME, 1, |data| Some(Command::Time { seconds: data[0] })),
     ];
-    Settings::<Doser>::new(boards, BUS, 0x330)
+    super::upgrade(Settings::<Doser>::new(boards, BUS, 0x330))
         .with_inputs(&[FLOW])
         .with_outputs(&[VALVE_OUTPUT])
         .with_commands(COMMANDS)

@@ -43,6 +43,8 @@ pub enum Command {
     Time {
         seconds: u8,
     },
+    /// The stop command of the working tree. No frame contains it.
+    Stop,
 }
 
 struct Machine {

@@ -7,12 +7,18 @@ pub mod node;
 
 use ::quoring;
 use quoring::clock::OnBoard;
-use quoring::controller::{Board, CanConfig, FlashTiming, IdMask};
+use quoring::controller::{Board, CanConfig, FlashTiming, IdMask, Settings};
 use quoring::plain::Uptime;
 use quoring::transport::can::{CanFrame, NotSent};
 use quoring::{Duration, Instant};
 
 use self::controller::Hardware;
+use crate::machine::{Command, Doser};
+
+/// Adds the declarations that the upgrade steps name.
+const fn upgrade(settings: Settings<Doser>) -> Settings<Doser> {
+    settings.with_stop_command(&Command::Stop).with_release(Duration::ZERO)
+}
 
 impl Board for Hardware {
     type Flash = Self;

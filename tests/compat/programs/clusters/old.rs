@@ -6,13 +6,19 @@ pub mod controller;
 pub mod node;
 
 use quoring::clock::OnBoard;
-use quoring::controller::{Board, CanConfig, FlashTiming, IdFilter};
+use quoring::controller::{Board, CanConfig, FlashTiming, IdFilter, Settings};
 use quoring::plain::Uptime;
 use quoring::transport::can::{CanFrame, NotSent};
 use quoring::{Duration, Instant};
 use quoring_old as quoring;
 
 use self::controller::Hardware;
+use crate::machine::Doser;
+
+/// The release needs no further declarations.
+const fn upgrade(settings: Settings<Doser>) -> Settings<Doser> {
+    settings
+}
 
 impl Board for Hardware {
     type Flash = Self;

@@ -165,11 +165,13 @@ const SET: u32 = 0x212;
 const TRIPPED: u32 = 0x213;
 
 /// 96 bytes suffice for the state.
-const fn settings<S: TypedState>() -> Settings<S, 96> {
+const fn settings<S: TypedState>(stop: &'static S::Command) -> Settings<S, 96> {
     Settings::new(3, CanConfig::standard(0x680, 500_000), 0x330)
         .with_inputs(&[LEVEL, DRIVE])
         .with_outputs(&[SPEED])
         .with_bus_load(20)
+        .with_stop_command(stop)
+        .with_release(Duration::ZERO)
 }
 
 fn mode(data: &[u8]) -> Mode {
@@ -177,7 +179,7 @@ fn mode(data: &[u8]) -> Mode {
 }
 
 const FIRST: Settings<Station, 96> =
-    settings::<Station>().with_config(|config| config.snapshot_after = 25).with_commands(&[
+    settings::<Station>(&Command::Set(Mode::Off)).with_config(|config| config.snapshot_after = 25).with_commands(&[
         CommandInput::new(RAN, 1, |data| Some(Command::Ran(data[0]))),
         CommandInput::new(FLUSH, 1, |data| Some(Command::Flush { seconds: data[0], is_full: true })),
         CommandInput::new(SET, 1, |data| Some(Command::Set(mode(data)))).within(Duration::from_secs(2)),
@@ -189,7 +191,7 @@ const fn later<const MIGRATES: bool>() -> Settings<LaterStation<MIGRATES>, 96> {
         CommandInput::new(FLUSH, 1, |data| Some(LaterCommand::Flush { seconds: data[0], is_full: true })),
         CommandInput::new(TRIPPED, 1, |data| Some(LaterCommand::Tripped(data[0]))),
     ];
-    settings::<LaterStation<MIGRATES>>()
+    settings::<LaterStation<MIGRATES>>(&LaterCommand::Set(Mode::Off))
         .with_config(|config| (config.snapshot_after, config.command_version) = (25, 1))
         .with_commands(COMMANDS)
 }

@@ -126,6 +126,7 @@ fn settings(kind: &str) -> Settings<Sum, BYTES, FRAME> {
         .with_election_timeout(Duration::from_millis(400))
         .with_inputs(&[SENSOR])
         .with_outputs(&[ACTUATOR])
+        .without_stop_command()
         .with_config(configure)
 }
 

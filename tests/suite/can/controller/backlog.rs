@@ -133,7 +133,7 @@ fn frame(id: u32, data: &[u8]) -> CanFrame {
 fn a_frame_behind_a_backlog_on_the_second_bus_takes_effect_once() {
     const NOTES: &[CommandInput<Command>] =
         &[CommandInput::new(NOTE, 1, |data| Some(Command::Note(data[0].into()))).within(seconds(20)).on_second_bus()];
-    let settings = Settings::<Pump>::new(3, BUS, HEALTH).with_second_bus(SECOND_BUS).with_commands(NOTES);
+    let settings = bare(3, BUS).with_second_bus(SECOND_BUS).with_commands(NOTES);
     let wiring = Wiring::default();
     let mut memory: [(Memory<_>, _); 3] = std::array::from_fn(|_| (Memory::new(), SecondBusMemory::new()));
     let mut boards = Vec::from_iter(memory.iter_mut().enumerate().map(|(board, (memory, second_bus))| {

@@ -137,7 +137,7 @@ fn a_board_with_one_pin_refuses_a_second() {
 #[test]
 fn the_memory_needs_a_slot_for_each_timer_and_each_live_output() {
     const LIVE: &[Output] = &[SPEED.live()];
-    let bare = Settings::<Pump>::new(3, BUS, HEALTH);
+    let bare = bare(3, BUS);
     for settings in [bare.with_timers(&[|pump| pump.until, |_| None]), bare.with_inputs(&[FLOW]).with_outputs(LIVE)] {
         let mut memory: Memory<_, 2, 128, 32, 1> = Memory::new();
         assert_refused(Controller::new(settings, board(0), &mut memory), "raise `SLOTS`");
@@ -149,7 +149,7 @@ fn run_with_answers_another_task() {
     static HANDLE: Handle<Pump> = Handle::new();
     let (board, mut memory): (_, Memory<_>) = (board(0), Memory::new());
     let executor = board.executor.clone();
-    let mut controller = Controller::new(Settings::<Pump>::new(1, BUS, HEALTH), board, &mut memory).unwrap();
+    let mut controller = Controller::new(bare(1, BUS), board, &mut memory).unwrap();
     let task = async {
         executor.sleep(seconds(4)).await;
         HANDLE.view().await

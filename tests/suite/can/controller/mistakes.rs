@@ -19,6 +19,7 @@ fn wrong_settings_are_refused_with_their_fix() {
         (settings(0, BUS), "1 to 8 boards"),
         (settings(9, BUS), "1 to 8 boards"),
         (Settings::new(3, BUS, HEALTH + 1), "multiple of 16"),
+        (Settings::new(3, BUS, HEALTH), "add `.with_stop_command(&Command::Stop)`"),
         (settings(3, CanConfig::standard(0x681, 250_000)), "multiple of 32"),
         (SETTINGS.with_inputs(&[FLOW, FLOW]), "0x182 twice"),
         (SETTINGS.with_inputs(LONG), "at most 8 bytes"),
@@ -99,6 +100,19 @@ fn wrong_pins_masks_and_pages_are_refused_with_their_fix() {
     ];
     for (settings, fix) in cases {
         assert_found(&[fix], || drop(blank(settings, 0)));
+    }
+}
+
+#[test]
+fn a_product_must_declare_the_release_time_of_each_pin_that_it_uses() {
+    const UNDECLARED: Settings<Pump> = Settings::new(1, BUS, HEALTH).with_stop_command(&Command::Stop);
+    const PINS: &[Pin] = &[Pin::new(0).with_release(Duration::ZERO), Pin::new(1)];
+    assert_found(&["pin 1 has no release time"], || drop(Machine::new(UNDECLARED.with_pins(PINS), |_| {})));
+    Machine::new(UNDECLARED.with_pins(&PINS[..1]), |cycle| cycle.drive_pin()).commission();
+    Machine::new(UNDECLARED, |_| {}).commission();
+    let uses: [fn(&mut Cycle<'_, Pump>); 2] = [|cycle| cycle.drive_pin(), |cycle| cycle.drive(Pin::new(0))];
+    for control in uses {
+        assert_found(&["pin 0 has no release time"], || Machine::new(UNDECLARED, control).commission());
     }
 }
 

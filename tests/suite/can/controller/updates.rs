@@ -38,6 +38,7 @@ impl TypedState for CountingPump {
 const NEXT: Settings<CountingPump> = Settings::new(3, BUS, HEALTH)
     .with_election_timeout(TIMEOUT)
     .with_release(RELEASE)
+    .with_stop_command(&Command::Stop)
     .with_commands(&[CommandInput::new(SWITCH, 1, |data| Some(Command::Switch(data[0] == 1)))])
     .with_config(|config| config.command_version = 1);
 
@@ -118,7 +119,8 @@ fn firmware_that_applies_an_old_command_in_a_new_way_diverges() {
     }
 
     let machine = commissioned(5);
-    machine.install(1, Settings::<InvertedPump>::new(3, BUS, HEALTH).with_election_timeout(TIMEOUT), |_| {});
+    let settings = Settings::<InvertedPump>::new(3, BUS, HEALTH).without_stop_command();
+    machine.install(1, settings.with_election_timeout(TIMEOUT), |_| {});
     machine.run_until_ready();
     machine.send(SWITCH, &[1]);
     assert_found(&["diverging states"], || machine.run_for(seconds(1)));

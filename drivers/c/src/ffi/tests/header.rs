@@ -132,7 +132,8 @@ fn conditions_of_controller() -> Vec<String> {
     layout!(all, CycleWarning, quoring_warning_t: id, value, kind, bus);
     layout!(all, RawBinding<Tables, RawProgram>, quoring_binding_t: tables, program);
     layout!(all, Tables, quoring_tables_t: inputs, command_inputs, outputs, pins, timers, commands, queue,
-        queue_code = parts, health_id, service_flags, data_bytes, omits_service, is_open, inbox, service = maintenance);
+        queue_code = parts, stop_command, stop_size, health_id, service_flags, data_bytes, omits_service, omits_stop,
+        is_open, inbox, service = maintenance);
     layout!(all, RawProgram, quoring_program_t: start, control, board, config, margin_us, port_margin_us, flash_timing,
         tend_bus, node, reason, warning, pressed, memory);
     layout!(all, RawQueue, quoring_queue_t: rows, capacity, is_repeat, add_filter, add_exact_filter, on_overrun,
@@ -167,7 +168,8 @@ fn conditions_of_frames(width: usize) -> Vec<String> {
     place(input, "own.slot", results + offset_of!(RawInputResults, slot));
     place(input, "own.received", results + size_of::<RawInputResults>());
     place(command, "tag", offset_of!(RawFrame, tag));
-    place(command, "own", offset_after_data::<RawInputSlot>(0));
+    place(command, "may_be_lost", size_of::<RawFrame>());
+    place(command, "own", offset_after_data::<RawInputSlot>(1));
     place(output, "data", size_of::<RawFrame>());
     place(output, "own.slot", offset_after_data::<RawOutputSlot>(width));
     place(output, "own.last", offset_after_data::<RawOutputSlot>(width) + size_of::<RawOutputSlot>());

@@ -19,7 +19,8 @@ const SETTINGS: Settings<doser::Doser> = Settings::new(3, CanConfig::standard(0x
     .with_second_bus(CanConfig::standard(0x680, 500_000).with_fd().with_data_bit_rate(2_000_000))
     .with_bus_load(10)
     .with_inputs(&[SAMPLES])
-    .with_outputs(&[COPY, SUMMARY]);
+    .with_outputs(&[COPY, SUMMARY])
+    .without_stop_command();
 
 fn control(cycle: &mut Cycle<doser::Doser>) {
     cycle.set(COPY, cycle.bytes(SAMPLES));

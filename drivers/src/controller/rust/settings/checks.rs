@@ -29,16 +29,20 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
             commands: &|row| self.commands.get(row).map(CommandInput::as_input),
             outputs: &|row| self.outputs.get(row).copied(),
         };
-        declarations.check().map_err(setup_error)
+        declarations.check().map_err(setup_error)?;
+        require(self.stop_command.is_some(), SetupError::NoStopCommand)
     }
 
-    /// Checks that the board has each pin, and switches it off.
+    /// Checks that each pin exists and has a release time, and switches it off.
     pub(in crate::controller) fn check_pins(&self, board: &mut impl Board) -> Result<(), SetupError> {
         let mut is_listed = [false; PINS];
-        for &Pin { number, .. } in self.pins {
+        for &Pin { number, release, .. } in self.pins {
             let is_new = is_listed.get_mut(usize::from(number)).is_some_and(|it| !core::mem::replace(it, true));
             if !is_new || !board.drive_until(number, Instant(0)) {
                 return Err(SetupError::Pin(number));
+            }
+            if self.lists_pins && release.or(self.release).is_none() {
+                return Err(SetupError::NoRelease(number));
             }
         }
         Ok(())

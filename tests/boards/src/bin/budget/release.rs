@@ -17,7 +17,8 @@ pub(crate) fn last_report() -> Result<String> {
     Ok(fs::read_to_string(extract(FOOTPRINT)?)?)
 }
 
-/// Copies a file or a folder of the last release, and returns the path of the copy.
+/// Copies a file or a folder of the last release, and returns the path of the copy. The files in a
+/// folder get the upgrade steps.
 pub(crate) fn extract(path: &str) -> Result<PathBuf> {
     let release = setup::built("released").join(LAST_RELEASE);
     let archive = release.join("files.tar");
@@ -26,5 +27,12 @@ pub(crate) fn extract(path: &str) -> Result<PathBuf> {
     git.current_dir(setup::source("")).args(["archive", "--output"]).arg(&archive).args([LAST_RELEASE, path]);
     setup::run(&mut git).context("a shallow clone needs `git fetch --unshallow`")?;
     setup::run(Command::new("tar").current_dir(&release).arg("-xf").arg(&archive))?;
+    let steps = fs::read_dir(setup::source(&format!("tests/compat/{LAST_VERSION}/upgrade")))?;
+    let mut steps = steps.map(|step| Ok(step?.path())).collect::<Result<Vec<_>>>()?;
+    steps.sort();
+    // Inside a repository, git would take the paths from its root.
+    let mut git = Command::new("git");
+    git.current_dir(&release).env("GIT_CEILING_DIRECTORIES", setup::built("released"));
+    setup::run(git.args(["apply", &format!("--include={path}/*")]).args(steps))?;
     Ok(release.join(path))
 }

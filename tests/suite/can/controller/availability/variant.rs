@@ -7,7 +7,7 @@ use quoring::testing::{Machine, Random};
 use quoring::{Duration, Instant, Planted};
 use quoring_kit::{leak, ms};
 
-use crate::controller::{Command, Control, HEALTH, KEY, MACHINE_ID, Pump};
+use crate::controller::{Command, Control, KEY, MACHINE_ID, Pump, bare};
 
 /// From this seed on, the log is in a separate bank, and the timeouts are derived.
 pub(super) const SEPARATE_BANK_SEEDS: u64 = 1_000_000;
@@ -137,7 +137,7 @@ impl Variant {
 
     fn settings(&self) -> Settings<Pump> {
         let load = PRODUCT_LOAD + if self.has_busy_bus { FOREIGN_LOAD } else { 0 };
-        let mut settings = Settings::new(self.boards, BUS, HEALTH).with_bus_load(load);
+        let mut settings = bare(self.boards, BUS).with_bus_load(load);
         if let Some(timeout) = self.chip.1 {
             settings = settings.with_election_timeout(timeout);
         }

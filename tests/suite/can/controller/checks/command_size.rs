@@ -39,7 +39,7 @@ const TRIP: u32 = 0x191;
 
 fn heater_settings<C: Serialize + DeserializeOwned, const BYTES: usize, const FRAME: usize>()
 -> Settings<Heater<C>, BYTES, FRAME> {
-    Settings::new(3, BUS, HEALTH)
+    Settings::new(3, BUS, HEALTH).without_stop_command().with_release(Duration::ZERO)
 }
 
 #[test]

@@ -32,6 +32,7 @@ impl TypedState for Flusher {
 }
 
 const FLUSHER: Settings<Flusher> = Settings::new(3, BUS, HEALTH)
+    .without_stop_command()
     .with_election_timeout(TIMEOUT)
     .with_commands(&[CommandInput::new(DOSE, 1, |data| Some(data[0]))]);
 

@@ -28,7 +28,10 @@ impl<T: Serialize + DeserializeOwned> TypedState for Holder<T> {
 
 /// Returns the size of `T` that a machine names, or `None` if it accepts the state in one byte.
 fn size<T: Serialize + DeserializeOwned + 'static>() -> Option<usize> {
-    let refusal = catch_unwind(|| drop(Machine::new(Settings::<Holder<T>, 1>::new(1, BUS, HEALTH), |_| {}))).err()?;
+    let refusal = catch_unwind(|| {
+        drop(Machine::new(Settings::<Holder<T>, 1>::new(1, BUS, HEALTH).without_stop_command(), |_| {}))
+    })
+    .err()?;
     let text = refusal.downcast::<String>().unwrap();
     let (size, rest) = text.split_once("can take ").and_then(|(_, rest)| rest.split_once(' ')).expect(&text);
     assert!(rest.contains("BYTES is 1") && rest.contains(&format!("`Settings<_, {size}>`")), "{text}");

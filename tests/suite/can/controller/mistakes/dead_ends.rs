@@ -40,6 +40,7 @@ impl TypedState for Counter {
 }
 
 const COUNTING: Settings<Counter> = Settings::new(3, BUS, HEALTH)
+    .without_stop_command()
     .with_election_timeout(TIMEOUT)
     .with_commands(&[CommandInput::new(ADD, 0, |_| Some(()))]);
 const RELEASED: Settings<Counter> = COUNTING.with_config(|config| config.command_version = 1);

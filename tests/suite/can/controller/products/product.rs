@@ -153,6 +153,7 @@ impl Product {
                 .with_outputs(Vec::from_iter(self.output().into_iter().chain(self.added.outputs())).leak())
                 .with_pins(Vec::from_iter(self.added.loads().map(Load::pin)).leak())
                 .with_commands(leak(commands))
+                .with_stop_command(&Command::Switch(false))
                 .with_release(self.release);
         if self.switch == Switch::Keypad {
             settings = settings

@@ -87,6 +87,8 @@ impl Equipment {
         let bus = CanConfig::standard(0x680, 500_000);
         let bus = if self.is_fd { bus.with_fd() } else { bus };
         let settings = Settings::<Commands, BYTES>::new(self.slots as u8 - u8::from(self.has_witness), bus, HEALTH)
+            .without_stop_command()
+            .with_release(Duration::ZERO)
             .with_election_timeout(TIMEOUT)
             .with_outputs(&[DRIVE])
             .with_config(|config| (config.heartbeat_interval, config.snapshot_after) = (ms(250), 8));

@@ -23,6 +23,10 @@ impl TypedState for Room {
     type Reply = ();
 
     fn apply_with_context(&mut self, [valve, horn]: [u8; 2], context: CommandContext) {
+        if [valve, horn] == STOP {
+            (self.valve_end, self.horn_end) = (None, None);
+            return;
+        }
         let now = context.time().unwrap();
         let after = |time: u8| (time > 0).then(|| now + seconds(time.into()));
         (self.valve_end, self.horn_end) = (after(valve).or(self.valve_end), after(horn).or(self.horn_end));
@@ -40,10 +44,13 @@ impl TypedState for Room {
     }
 }
 
+const STOP: [u8; 2] = [u8::MAX; 2];
 const UNTIMED: Settings<Room> = Settings::new(3, BUS, HEALTH)
     .with_bus_load(10)
     .with_inputs(&[DRIVE])
     .with_pins(&[VALVE, HORN])
+    .with_release(Duration::ZERO)
+    .with_stop_command(&STOP)
     .with_commands(&[CommandInput::new(DOSE, 2, |data| Some([data[0], data[1]]))]);
 const TIMED: Settings<Room> = UNTIMED.with_timers(&[|room| room.valve_end, |room| room.horn_end]);
 
