@@ -84,6 +84,10 @@ pub const LOCAL_TIMER: u8 = 18;
 pub const DEADLINE_CONTEXT: u8 = 19;
 /// The only byte of a part that asks for time stamps.
 pub const TIME_STAMPS: u8 = 20;
+/// The first byte of a part with a time and the new position of the controller's gate.
+pub const GATE: u8 = 21;
+/// The first byte of a part with the first term for whose leader a controller is not settled.
+pub const UNSETTLED_FROM: u8 = 22;
 
 /// An item of a recording.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

@@ -111,6 +111,16 @@ impl<'a> RecordedRaft<'a> {
         self.part(TIME_STAMPS, &(), Raft::want_time_stamps);
     }
 
+    #[doc(hidden)]
+    pub fn set_gate(&mut self, now: Instant, gate: crate::Gate) {
+        self.part(super::GATE, &(now, gate), |raft| raft.set_gate(now, gate));
+    }
+
+    #[doc(hidden)]
+    pub fn set_unsettled_from(&mut self, term: Option<crate::Term>) {
+        self.part(super::UNSETTLED_FROM, &term, |raft| raft.set_unsettled_from(term));
+    }
+
     pub fn set_has_job(&mut self, has_job: bool) {
         self.part(HAS_JOB, &has_job, |raft| raft.set_has_job(has_job));
     }

@@ -115,6 +115,8 @@ pub(crate) enum RecordedItem<'i> {
     Retired,
     HasJob(bool),
     Degraded(bool),
+    Gate(Instant, quoring_core::Gate),
+    UnsettledFrom(Option<quoring_core::Term>),
     TypedState,
     TimeStamps,
     LocalTimer(quoring_core::Timestamp, Instant),
@@ -153,6 +155,12 @@ impl<'i> RecordedItem<'i> {
             }
             (&quoring_core::recording::DEGRADED, bytes) => {
                 postcard::take_from_bytes(bytes).ok().map(|(is_degraded, rest)| (0, Self::Degraded(is_degraded), rest))
+            }
+            (&quoring_core::recording::GATE, bytes) => {
+                postcard::take_from_bytes(bytes).ok().map(|((now, gate), rest)| (0, Self::Gate(now, gate), rest))
+            }
+            (&quoring_core::recording::UNSETTLED_FROM, bytes) => {
+                postcard::take_from_bytes(bytes).ok().map(|(term, rest)| (0, Self::UnsettledFrom(term), rest))
             }
             (&quoring_core::recording::TYPED_STATE, rest) => Some((0, Self::TypedState, rest)),
             (&quoring_core::recording::DEADLINE_CONTEXT, rest) => Some((0, Self::Retired, rest)),
@@ -287,6 +295,8 @@ impl Board {
                 RecordedItem::UnlistedNode(now, node) => core.raft.handle_unlisted_node(now, node),
                 RecordedItem::HasJob(has_job) => core.raft.set_has_job(has_job),
                 RecordedItem::Degraded(is_degraded) => core.raft.set_degraded(is_degraded),
+                RecordedItem::Gate(now, gate) => core.raft.set_gate(now, gate),
+                RecordedItem::UnsettledFrom(term) => core.raft.set_unsettled_from(term),
                 RecordedItem::LocalTimer(deadline, end) => core.raft.set_local_timer(deadline, end),
                 RecordedItem::Retired => {}
                 RecordedItem::TimeStamps => core.raft.want_time_stamps(),

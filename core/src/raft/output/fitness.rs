@@ -155,6 +155,7 @@ impl Raft<'_> {
     pub(crate) fn reported_capabilities(&self) -> Capabilities {
         let penalty = if self.reports_penalty() { Capabilities::PENALTY } else { Capabilities::NONE };
         let reported = self.with_timer(self.config.capabilities.with(penalty));
+        let reported = if self.reports_unsettled() { reported.without(Capabilities::SETTLED) } else { reported };
         if self.can_drive() && !self.state.output.fitness.is_behind { reported } else { reported.of_unfit_node() }
     }
 

@@ -114,6 +114,7 @@ impl Raft<'_> {
             // does not vote meanwhile.
             self.lock_votes(outputs_from);
         }
+        self.state.output.gate.begin_term();
         let lease = &mut self.state.output.lease;
         lease.awaits_application = true;
         lease.outputs_from = outputs_from;
@@ -197,6 +198,7 @@ impl Raft<'_> {
         if self.has_output_dropped(self.now) {
             count(&mut self.lease_drops);
             self.ring.set_lease(0);
+            self.state.output.gate.close();
             // The first leases of a term are short if the election has congested the link.
             if self.now < self.state.output.lease.end || self.is_past_early_window() {
                 self.note_lapse();
@@ -209,7 +211,11 @@ impl Raft<'_> {
     pub(super) fn publish_output(&mut self) {
         self.check_output();
         self.state.output.lease.awaits_application &= self.applied() < self.state.leading.first_index();
-        let end = self.output_end();
+        let end = self.ungated_end();
+        if end == Instant(0) {
+            self.state.output.gate.close();
+        }
+        let end = if self.state.output.gate.withholds_lease() { Instant(0) } else { end };
         // A lease that is withdrawn counts as a drop, even if its end is still ahead.
         if end == Instant(0) && self.has_output_dropped(Instant(u64::MAX)) {
             count(&mut self.lease_drops);
@@ -219,9 +225,9 @@ impl Raft<'_> {
         self.ring.set_lease(end.0);
     }
 
-    /// Returns until when the application may drive outputs; 0 if it may not drive now.
+    /// Returns until when an open gate lets the application drive outputs; 0 if not now.
     #[inline(never)]
-    fn output_end(&self) -> Instant {
+    pub(super) fn ungated_end(&self) -> Instant {
         let lease = &self.state.output.lease;
         // The application must first apply all entries of earlier leaders, and their timers must
         // have expired.

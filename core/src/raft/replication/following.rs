@@ -73,6 +73,11 @@ impl Following {
         self.has_promised
     }
 
+    /// Returns the capabilities in the leader's last request.
+    pub(crate) const fn leader_capabilities(&self) -> Option<Capabilities> {
+        self.capabilities
+    }
+
     /// Returns whether the leader has this feature; `None` until it has reported its features.
     pub(crate) fn leader_has(&self, feature: Capabilities) -> Option<bool> {
         self.capabilities.map(|leader| leader.has(feature))
