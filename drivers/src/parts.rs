@@ -15,25 +15,24 @@ pub use crate::sizes::{checked_entries, checked_ring, peers_of, usual_entries};
 pub mod controller {
     pub use crate::controller::binding::{Binding, BoundNode, CommandBinding, MaintenanceBinding, OutgoingFrame};
     pub use crate::controller::commands::{
-        CommandQueue, EncodedCommand, NoCommand, QueueCounters, QueuedFrame, SubmitRight, forward_commands,
-        report_oversized_command,
+        CommandQueue, EncodedCommand, NoCommand, QueueCounters, QueuedFrame, forward_commands, report_oversized_command,
     };
     pub use crate::controller::cycle::{ControllerState, report_failure, step};
     pub use crate::controller::error_code::ErrorCode;
     pub use crate::controller::health::{CYCLE, CycleSettings, EVENT_WARNING};
     pub use crate::controller::identifiers::{EXTENDED, FrameAddress, ReservedIds};
     pub use crate::controller::inputs::{
-        Input, InputKind, InputMailbox, InputReceiver, InputSlot, InputState, MissingInputUse, ReceivedFrame,
+        Input, InputKind, InputMailbox, InputReceiver, InputSlot, InputState, ReceivedFrame,
     };
     pub use crate::controller::maintenance::{
         BEGIN, BOARDS, BoardReason, ERASE, Maintenance, MaintenanceFrame, MaintenanceInbox, MaintenanceSettings,
         is_valid_health_id,
     };
-    pub use crate::controller::outputs::{Output, OutputSlot, OutputState};
+    pub use crate::controller::outputs::{Output, OutputSlot, OutputState, Withdrawals};
     pub use crate::controller::pins::{Pin, PinState};
     pub use crate::controller::setup::{Declarations, Mistake};
     #[cfg(feature = "can")]
-    pub use crate::controller::timeouts::{BoardTiming, DEFAULT_BUS_LOAD, HIGHEST_BUS_LOAD};
+    pub use crate::controller::timeouts::{BoardTiming, DEFAULT_BUS_LOAD, HIGHEST_BUS_LOAD, check_output_load};
     #[cfg(feature = "time")]
     pub use crate::controller::timers::{Timers, follow_deadline};
     pub use crate::controller::warning::{CycleWarning, WarningKind};

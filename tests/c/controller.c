@@ -23,7 +23,7 @@ typedef struct {
 /* Each test begins with zeros here. */
 static struct test {
     quoring_input_t input, other_input;
-    quoring_output_t output;
+    quoring_output_t output, other_output;
     quoring_command_input_t keys[2];
     quoring_command_t places[PLACES];
     void (*control)(void);
@@ -33,6 +33,9 @@ static struct test {
 
     sent_t sent[2][0x800];
     bool is_bus_full, is_input_on;
+    bool has_one_mailbox; /* which the test empties */
+    bool counts_withdrawals;
+    uint32_t withdrawals;
     uint64_t pin_end_us;
     uint32_t margin_us;      /* that the product subtracts and declares */
     uint32_t port_margin_us; /* the same for the port */
@@ -50,6 +53,7 @@ static struct test {
 static int send_on(int bus, const quoring_can_frame_t *frame, uint8_t flags, uint64_t end_us)
 {
     if (test.is_bus_full) return QUORING_BUSY;
+    test.is_bus_full = test.has_one_mailbox;
     sent_t *sent = &test.sent[bus][frame->id % 0x800];
     *sent = (sent_t){*frame, flags, end_us, sent->count + 1};
     return QUORING_OK;
@@ -63,6 +67,11 @@ static void reset(void) { test.resets++; }
 uint32_t quoring_port_margin_us(void) { return test.margin_us; }
 uint32_t quoring_port_own_margin_us(void) { return test.port_margin_us; }
 const quoring_flash_timing_t *quoring_port_flash_timing(void) { return test.flash_timing; }
+
+const volatile uint32_t *quoring_port_withdrawals(int (*send_until)(const quoring_can_frame_t *, uint8_t, uint64_t))
+{
+    return test.counts_withdrawals && send_until == send_first ? &test.withdrawals : NULL;
+}
 
 int quoring_port_command_filter(uint8_t bus, uint32_t id, uint32_t mask, uint8_t flags, void (*on_overrun)(void))
 {
@@ -246,7 +255,100 @@ static void a_frame_that_arrives_during_the_poll_has_its_age(void)
     CHECK(test.seen.count > 0 && test.seen.data[0] == 1 && test.seen.age_us <= QUORING_CYCLE_US && !test.seen.is_missing);
 }
 
+static void drive_and_submit(void)
+{
+    quoring_controller_drive_pin(UINT64_MAX);
+    if (test.places[0].has_ended && test.places[0].result == QUORING_OK) test.submissions++;
+    quoring_controller_submit(&test.places[0], "+", 1);
+}
+
+static void nothing_happens_before_the_first_frame_or_the_timeout(void (*add)(quoring_input_t *), bool is_dead)
+{
+    new_board(1);
+    test.input = (quoring_input_t){.id = INPUT_ID, .size = 1, .timeout_us = 6 * SECOND};
+    add(&test.input);
+    test.control = drive_and_submit;
+    start();
+    CHECK(test.calls > 0 && test.submissions == 0 && test.pin_end_us == 0);
+    CHECK(quoring_controller_reason().kind == QUORING_REASON_INPUT);
+    if (is_dead) cycles(SECOND);
+    else hear(INPUT_ID, 1, 1, 0);
+    cycles(300 * MS);
+    CHECK(test.submissions > 0 && test.pin_end_us > world.now && test.seen.is_missing == is_dead);
+}
+
+static void no_frame_of_a_board_reaches_a_masked_input(bool is_command)
+{
+    static quoring_match_t match;
+    new_board(1);
+    match = (quoring_match_t){.id_mask = 0x7F0};
+    test.input = (quoring_input_t){.id = OUTPUT_ID, .size = 1, .timeout_us = SECOND};
+    test.keys[0] = (quoring_command_input_t){.id = OUTPUT_ID, .size = 1};
+    test.output = (quoring_output_t){.id = OUTPUT_ID, .size = 1, .period_us = SECOND};
+    if (is_command) quoring_add_matching_command_input(&test.keys[0], &match);
+    else quoring_add_matching_input(&test.input, &match);
+    quoring_add_output(&test.output);
+    start();
+    for (uint32_t id = OUTPUT_ID; id <= OUTPUT_ID + 1; id++) {
+        unsigned char before[sizeof board->state];
+        memcpy(before, &board->state, sizeof before);
+        hear(id, 1, 1, 0);
+        cycles(100 * MS);
+        bool has_arrived = is_command ? memcmp(before, &board->state, sizeof before) != 0 : !test.seen.is_missing;
+        CHECK(has_arrived == (id != OUTPUT_ID));
+    }
+    EXPECT(quoring_controller_send(0, &(quoring_can_frame_t){.id = OUTPUT_ID + 1}, 0, UINT64_MAX), QUORING_E_ARGUMENT);
+    EXPECT(quoring_controller_send(1, &(quoring_can_frame_t){.id = OUTPUT_ID + 1}, 0, UINT64_MAX), QUORING_OK);
+}
+
 /* ---- Outputs, the pin, and fitness ----------------------------------------------------------- */
+
+static void start_with_two_outputs(uint32_t period_us, uint32_t other_period_us)
+{
+    test.output = (quoring_output_t){.id = OUTPUT_ID, .period_us = period_us};
+    test.other_output = (quoring_output_t){.id = OUTPUT_ID + 1, .period_us = other_period_us};
+    quoring_add_output(&test.output);
+    quoring_add_output(&test.other_output);
+    start();
+    memset(test.sent, 0, sizeof test.sent);
+}
+
+static void send_status(void) { quoring_controller_send(0, &(quoring_can_frame_t){.id = 0x310}, 0, world.now + 50 * MS); }
+
+static void a_withdrawal_makes_the_outputs_due(void)
+{
+    new_board(1);
+    test.counts_withdrawals = true;
+    test.control = send_status;
+    start_with_two_outputs(60 * SECOND, 60 * SECOND);
+    cycles(3 * SECOND);
+    CHECK(test.sent[0][OUTPUT_ID].count == 0);
+    test.withdrawals++;
+    cycle();
+    CHECK(test.sent[0][OUTPUT_ID].count == 1 && test.sent[0][OUTPUT_ID + 1].count == 1);
+}
+
+static void without_a_counter_a_slow_output_is_repeated_if_a_frame_may_have_expired(void)
+{
+    new_board(1);
+    start_with_two_outputs(60 * SECOND, 100 * MS);
+    cycles(3 * SECOND);
+    CHECK(test.sent[0][OUTPUT_ID].count == 0);
+    test.control = send_status;
+    cycles(3 * SECOND);
+    CHECK(test.sent[0][OUTPUT_ID].count >= 3 && test.sent[0][OUTPUT_ID].count <= 6 && test.sent[0][OUTPUT_ID + 1].count <= 61);
+}
+
+static void the_most_overdue_output_goes_first_and_one_that_stays_late_is_reported(void)
+{
+    new_board(1);
+    start_with_two_outputs(MS, 50 * MS);
+    test.has_one_mailbox = true;
+    for (int frame = 0; frame < 500; frame++) test.is_bus_full = false, cycles(4 * MS);
+    CHECK(test.sent[0][OUTPUT_ID + 1].count >= 30 && !quoring_controller_warning().kind);
+    cycles(1100 * MS);
+    CHECK(quoring_controller_warning().kind == QUORING_WARNING_LATE_OUTPUT && strstr(reason_text(), "is late"));
+}
 
 static void be_unfit(void) { quoring_controller_unfit(); }
 
@@ -674,6 +776,7 @@ static void wrong_settings_are_named(void)
     REFUSES((parts.drive_until = NULL, board->config.lease_drift_ppm = 0), QUORING_E_TIMEOUTS, "`lease_drift_ppm`");
     REFUSES((qctl.binding.tables.outputs = NULL, board->config.lease_drift_ppm = 0), QUORING_E_TIMEOUTS, "a pin needs");
     REFUSES(test.input.id = 0x800, QUORING_E_TOO_LARGE, "needs QUORING_CAN_EXTENDED");
+    REFUSES((test.output.id = INPUT_ID, test.output.bus = 0), QUORING_E_ARGUMENT, "0x181 on the first bus is both an input and an output");
     REFUSES(add_twin(), QUORING_E_ARGUMENT, "have the frame 0x181");
     REFUSES(test.input.id = HEALTH_ID + 15, QUORING_E_ARGUMENT, "0x33F on the first bus matches frames of the cluster or maintenance");
     REFUSES(test.output.id = HEALTH_ID - 16, QUORING_E_ARGUMENT, "0x320 on the second bus matches");
@@ -716,6 +819,24 @@ static void the_timeouts_are_derived_unless_they_are_set(void)
         EXPECT(open_board(), QUORING_OK);
         CHECK(derived.election_timeout_us < SECOND);
         CHECK(board->config.election_timeout_us == (set_us ? set_us : derived.election_timeout_us));
+    }
+}
+
+/* The output takes 260 us. A `declared` load of 0 stands for a timeout that the program has set. */
+static void outputs_must_not_exceed_the_bus_load(uint8_t declared, uint32_t limit)
+{
+    static const quoring_flash_timing_t timing = {4600, 40000, false};
+    const quoring_can_t can = {.option.size = sizeof can, .first_id = 0x680, .bit_rate = 500000};
+    for (uint32_t load = limit; load <= limit + 2; load += 2) {
+        new_board(3);
+        test.flash_timing = &timing;
+        quoring_add_can(&board->config, &can);
+        if (declared == 50) board->config.election_timeout_us = 0;
+        else if (declared) EXPECT(quoring_derive_timeouts(&board->config, &timing, declared, RELEASE_US, NULL), QUORING_OK);
+        test.output = (quoring_output_t){.id = OUTPUT_ID, .size = 8, .period_us = 26000 / load};
+        quoring_add_output(&test.output);
+        EXPECT(open_board(), load > limit ? QUORING_E_BUS : QUORING_OK);
+        CHECK(!strstr(reason_text(), "exceed the bus load") == (load == limit));
     }
 }
 
@@ -801,6 +922,17 @@ static void wrong_inputs_are_named(void)
     CHECK(quoring_controller_warning().value >= 80 * MS && quoring_controller_warning().value <= 120 * MS);
     cycles(SECOND);
     SAYS(reason_text(), "the cable");
+}
+
+static void a_leader_sends_the_number_of_its_missing_monitored_inputs(void)
+{
+    new_board(1);
+    test.input = (quoring_input_t){.id = INPUT_ID, .timeout_us = SECOND};
+    test.other_input = (quoring_input_t){.id = INPUT_ID + 1, .timeout_us = SECOND};
+    quoring_add_monitored_input(&test.input);
+    quoring_add_monitored_input(&test.other_input);
+    start_with_service();
+    check_frame("silent devices: the leader misses two monitored inputs", HEALTH_ID - 8);
 }
 
 static void a_command_input_without_a_size_is_named(void)
@@ -1116,6 +1248,14 @@ int main(void)
     an_input_has_the_last_frame_with_its_count_and_age();
     an_input_takes_only_its_own_frames();
     a_frame_that_arrives_during_the_poll_has_its_age();
+    for (int way = 0; way < 2; way++) {
+        nothing_happens_before_the_first_frame_or_the_timeout(quoring_add_optional_input, way);
+        nothing_happens_before_the_first_frame_or_the_timeout(quoring_add_monitored_input, way);
+        no_frame_of_a_board_reaches_a_masked_input(way);
+    }
+    a_withdrawal_makes_the_outputs_due();
+    without_a_counter_a_slow_output_is_repeated_if_a_frame_may_have_expired();
+    the_most_overdue_output_goes_first_and_one_that_stays_late_is_reported();
     an_output_is_repeated_until_the_lease_ends();
     the_pin_ends_before_the_lease();
     the_lease_ends_soon_after_the_inputs_but_the_pin_not_before_them(want_pin, 0);
@@ -1137,7 +1277,11 @@ int main(void)
     for (int way = 0; way < 4; way++) the_port_gets_one_filter_for_all_pages_of_a_command_input(way / 2 ? 0x7F0 : 0, way % 2);
     a_command_input_that_may_be_lost_gets_no_filter();
     a_frame_of_the_product_must_not_have_a_reserved_identifier();
+    outputs_must_not_exceed_the_bus_load(10, 10);
+    outputs_must_not_exceed_the_bus_load(50, 50);
+    outputs_must_not_exceed_the_bus_load(0, 75);
     wrong_inputs_are_named();
+    a_leader_sends_the_number_of_its_missing_monitored_inputs();
     a_command_input_without_a_size_is_named();
     wrong_outputs_are_named();
     a_slow_control_is_not_blamed_on_the_cable();

@@ -13,11 +13,12 @@ typedef struct {
     bool is_monitored, only_answers, has_own_bus;
     void (*drive)(uint64_t now_us);
     uint32_t margin_us;
+    bool has_dead_gauge;
 } product_t;
 
 static void drive_pin(uint64_t now_us) { (void)now_us, quoring_controller_drive_pin(UINT64_MAX); }
 
-static const product_t FAN = {500 * MS, 40 * MS, 500 * MS, STATUS_ID, 0, 0, false, false, false, drive_pin, 0};
+static const product_t FAN = {500 * MS, 40 * MS, 500 * MS, STATUS_ID, 0, 0, false, false, false, drive_pin, 0, false};
 
 static quoring_rig_t *rig;
 static product_t product;
@@ -26,7 +27,7 @@ static unsigned speeds, alarms, short_leases;
 
 static struct {
     uint32_t state;
-    quoring_input_t status;
+    quoring_input_t status, gauge;
     quoring_output_t speed;
     quoring_command_t counting;
     uint64_t next_command_us;
@@ -51,6 +52,8 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
     ram.status = (quoring_input_t){.id = product.status_id, .size = 1, .bus = product.has_own_bus, .timeout_us = product.input_timeout_us};
     ram.speed = (quoring_output_t){.id = SPEED_ID, .size = 1, .period_us = 50 * MS};
     (product.is_monitored ? quoring_add_monitored_input : quoring_add_input)(&ram.status);
+    ram.gauge = (quoring_input_t){.id = 0x190, .timeout_us = SECOND};
+    if (product.has_dead_gauge) quoring_add_monitored_input(&ram.gauge);
     quoring_add_output(&ram.speed);
     quoring_omit_stop_command();
     if (product.health_id) quoring_add_service(product.health_id, 0);
@@ -141,6 +144,18 @@ static void a_lost_input_costs_only_a_handover(bool is_monitored, uint64_t seed)
     tested.is_monitored = is_monitored;
     start(tested, seed);
     CHECK(gap_after_lost_input() <= (is_monitored ? 100 : 200) * MS);
+}
+
+static void a_dead_sensor_does_not_keep_the_output_on_a_board_that_misses_another_one(uint64_t seed)
+{
+    product_t tested = FAN;
+    tested.has_own_bus = tested.is_monitored = tested.has_dead_gauge = true;
+    tested.health_id = 0x330;
+    create(tested, seed);
+    advance(5 * SECOND);
+    SAYS(quoring_rig_hold(rig, 0, QUORING_BEGIN), NULL);
+    advance(10 * SECOND);
+    CHECK(gap_after_lost_input() <= 100 * MS && off_within(10 * SECOND) == 0);
 }
 
 /* ---- Products that use the lease themselves -------------------------------------------------- */
@@ -300,6 +315,7 @@ int main(void)
     for (uint64_t seed = 1; seed <= 4; seed++) {
         a_lost_input_costs_only_a_handover(false, seed);
         a_lost_input_costs_only_a_handover(true, seed);
+        a_dead_sensor_does_not_keep_the_output_on_a_board_that_misses_another_one(seed);
         a_board_is_fit_as_soon_as_its_bus_works(seed);
         a_drive_that_only_answers_runs_again_and_never_silences_the_horn(seed);
         an_erase_longer_than_the_timeout_of_an_input_costs_no_gap(seed);

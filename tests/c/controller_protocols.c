@@ -16,7 +16,7 @@ static void (*variation)(void);
 /* What the test wants of the product, and what the device sends next and has seen. */
 static struct {
     uint8_t lamp;
-    bool wants_start;
+    bool wants_start, wants_status;
     unsigned queued;
     quoring_can_frame_t queue[3];
     unsigned drives, jumps, lamps, starts;
@@ -78,7 +78,9 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
 static void control(uint64_t now_us)
 {
     static const quoring_can_frame_t start = {NMT_ID, 2, {1, 5}};
-    (void)now_us;
+    if (test.wants_status && quoring_controller_drives()) {
+        test.wants_status = quoring_controller_send(0, &(quoring_can_frame_t){.id = 0x310}, 0, now_us + 50 * MS) != QUORING_OK;
+    }
     ram.drive.data[0] = ram.last_drive.data[0] + 1;
     ram.lamp.data[0] = test.lamp;
     if (test.wants_start && quoring_controller_drives()) {
@@ -260,6 +262,20 @@ static void a_one_time_frame_is_sent_once_and_ends_with_the_lease(void)
     CHECK(test.starts == 1);
 }
 
+static void a_change_that_is_withdrawn_with_a_status_frame_is_sent_again(void)
+{
+    uint8_t active = start(1);
+    for (unsigned lamps = test.lamps; test.lamps == lamps;) advance(MS);
+    advance(2 * MIN_INTERVAL_US);
+    quoring_rig_plug(rig, active, false);
+    test.lamp = 7;
+    test.wants_status = true;
+    advance(80 * MS);
+    quoring_rig_plug(rig, active, true);
+    advance(MIN_INTERVAL_US);
+    CHECK(test.shown == 7 && !test.wants_status);
+}
+
 /* ---- Mistakes -------------------------------------------------------------------------------- */
 
 static void place_page_behind_data(void) { ram.alarm_page.position = 2; }
@@ -287,6 +303,7 @@ int main(void)
     for (uint64_t seed = 1; seed <= 4; seed++) a_counter_advances_once_for_each_frame_and_continues_across_failovers(seed);
     a_change_is_sent_at_once_but_not_within_the_minimum_interval();
     a_one_time_frame_is_sent_once_and_ends_with_the_lease();
+    a_change_that_is_withdrawn_with_a_status_frame_is_sent_again();
     a_mistake_is_named(place_page_behind_data, "`position` below `size`");
     a_mistake_is_named(exceed_page_mask, "`value` within `mask`");
     a_mistake_is_named(match_cluster, "frames of the cluster");

@@ -43,7 +43,7 @@ typedef struct {
     void *next;
     const struct quoring_change *change; /* or NULL */
     uint32_t kind;
-    uint64_t state[2];
+    uint64_t state[3];
 } quoring_output_slot_t;
 
 /* That of a pin or a timer. */
@@ -81,7 +81,7 @@ typedef struct {
     uint8_t data_bytes; /* QUORING_DATA_BYTES */
     bool omits_service, omits_stop, is_open;
     uint32_t inbox[11];
-    uint64_t service[40];
+    uint64_t service[45];
 } quoring_tables_t;
 
 typedef struct {
@@ -94,12 +94,13 @@ typedef struct {
     uint32_t (*port_margin_us)(void);
     const quoring_flash_timing_t *(*flash_timing)(void);
     void (*tend_bus)(void);
+    const volatile uint32_t *withdrawals[2]; /* the port's counter for each bus, or NULL */
 
     quoring_t *node; /* NULL until it has started, and after it was stopped for a repair */
     quoring_reason_t reason;
     quoring_warning_t warning;
     uint8_t pressed; /* the button that a maintenance tool has pressed */
-    uint64_t memory[56];
+    uint64_t memory[60];
 } quoring_program_t;
 
 typedef struct {

@@ -73,6 +73,8 @@ pub struct RawAdditions {
     pub known_version: u8,
     pub held_version: u8,
     pub halts_on_difference: u8,
+    /// 100 minus the bus load of the derived timeouts; 0 if they are not derived.
+    pub free_bus: u8,
 }
 
 /// The kinds of additions. A configuration has at most one of each.

@@ -11,6 +11,7 @@ pub mod text;
 pub mod timers;
 
 use core::cell::Cell;
+use core::sync::atomic::AtomicU32;
 use core::sync::atomic::Ordering::Acquire;
 
 use quoring::Instant;
@@ -20,7 +21,7 @@ use quoring::parts::controller::{
 };
 
 use self::command_inputs::QueueCode;
-use self::declarations::{address, receiver};
+use self::declarations::{address, address_of, input, receiver};
 use self::maintenance::MaintenanceCode;
 use self::setup::Refusal;
 use self::timers::{TimerCode, TimerState};
@@ -34,7 +35,7 @@ use crate::node::STOPPED;
 use crate::timeouts::RawFlashTiming;
 
 /// The size of `memory` in `quoring_program_t`.
-const MEMORY: usize = 448;
+const MEMORY: usize = 480;
 
 /// `quoring_tables_t`
 pub type Tables = RawTables<Parts, TimerState>;
@@ -72,6 +73,7 @@ pub struct RawProgram {
     pub port_margin_us: Callback<u32>,
     pub flash_timing: Callback<Option<&'static RawFlashTiming>>,
     pub tend_bus: Callback,
+    pub withdrawals: [Option<&'static AtomicU32>; 2],
     pub node: NodeHandle,
     pub reason: RawReason,
     pub warning: CycleWarning,
@@ -129,7 +131,9 @@ pub fn hear(raw: BindingPointer, bus: u8, frame: In<RawCanFrame>, flags: u8) -> 
     let (tables, frame) = (raw.tables()?, frame.aligned()?);
     require(tables.is_open.load(Acquire), Code::BUSY)?;
     let data = frame.data.get(..frame.size.into()).unwrap_or(&frame.data);
-    let frame = ReceivedFrame { address: address(frame.id, flags, bus), data };
+    let address = address(frame.id, flags, bus);
+    let is_output = &|| tables.outputs().any(|output| address_of(output.frame) == address);
+    let frame = ReceivedFrame { address, data, is_output };
     for input in tables.inputs() {
         receiver(&input).hear(&frame);
     }
@@ -189,6 +193,9 @@ pub fn is_on(raw: BindingPointer, pin: Option<&RawPin>) -> bool {
 
 pub fn send(raw: BindingPointer, bus: u8, frame: In<RawCanFrame>, flags: u8, end: u64) -> Result<(), Code> {
     let (mut binding, frame) = (CBinding::new(raw)?, frame.aligned()?);
-    require(!binding.state().checks.settings.reserved.contains(address(frame.id, flags, bus)), Code::E_ARGUMENT)?;
+    let (tables, address) = (binding.tables, address(frame.id, flags, bus));
+    let is_received = tables.inputs().chain(tables.command_inputs()).any(|raw| input(&raw).accepts(address));
+    require(!is_received && !binding.state().checks.settings.reserved.contains(address), Code::E_ARGUMENT)?;
+    binding.state().withdrawals.note_end(Instant(end));
     binding.board().ok_or(Code::E_CALLBACK)?.send_until(bus, frame, flags, end).check()
 }

@@ -64,6 +64,7 @@ pub fn set_derived(config: Extensible, flash: &RawFlashTiming, bus_load: u8, rel
     let micros = |time: Duration| u32::try_from(time.0).map_err(|_| Code::E_TIMEOUTS);
     let longest_gap = micros(timing.node_timing(&node).longest_gap(&node))?;
     config.set_timeouts(micros(node.election_timeout)?, micros(node.heartbeat_interval)?)?;
+    config.set_bus_load(bus_load);
     Ok(longest_gap)
 }
 

@@ -48,6 +48,7 @@ typedef struct {
     board_t *station;
     wire_t *wire;
     qrig_queue_t inbox, mailboxes;
+    uint32_t withdrawals; /* how often the mailboxes were emptied */
     buffer_t buffer; /* in the place of the inbox, behind a gateway */
     unsigned send_errors, receive_errors; /* the counters of CAN */
     uint64_t bus_off_end;

@@ -18,6 +18,7 @@ uint64_t qrig_frame_us(const quoring_can_t *can, uint8_t flags, size_t size)
 void qrig_empty_mailboxes(port_t *port)
 {
     qrig_clear(&port->mailboxes);
+    port->withdrawals++;
     EACH_WIRE(bus, port->station->rig) {
         if (bus->sender == port) bus->sender = NULL;
     }

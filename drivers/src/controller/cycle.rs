@@ -11,11 +11,11 @@
 use quoring_core::{Instant, Role};
 
 use super::binding::Binding;
-use super::commands::{FrameGate, SubmitRight};
+use super::commands::FrameGate;
 use super::error_code::ErrorCode;
 use super::health::{CYCLE, Checks, CycleSettings, NEVER};
 use super::maintenance::BoardReason;
-use super::outputs::{self, RecentEnds};
+use super::outputs::{self, Withdrawals};
 use super::{inputs, pins};
 use crate::OutputLease;
 
@@ -40,7 +40,8 @@ pub struct ControllerState {
     has_led_with_inputs: bool,
     /// Whether the last call of `control` was told that the board is not active, despite its lease.
     pub(super) hides_lease: bool,
-    pub(super) recent_ends: RecentEnds,
+    /// What the board knows of the frames that its ports have withdrawn.
+    pub withdrawals: Withdrawals,
     pub(super) gate: FrameGate,
 }
 
@@ -62,6 +63,7 @@ impl ControllerState {
     pub fn new(settings: CycleSettings, now: Instant) -> Self {
         let mut state = Self::default();
         state.checks.settings = settings;
+        state.checks.started_at = now;
         state.checks.begin(now);
         state.gate.drained_at = now;
         state
@@ -88,14 +90,11 @@ impl ControllerState {
         lease.holds(now) && !self.hides_lease
     }
 
-    /// Returns which commands the product may submit, if its node has this role.
-    pub const fn submit_right(&self, role: Role) -> SubmitRight {
-        match role {
-            _ if !self.checks.lacks_input() => SubmitRight::Full,
-            Role::Leader if self.has_led_with_inputs => SubmitRight::Full,
-            Role::Leader => SubmitRight::WithoutStaleData,
-            _ => SubmitRight::WithoutInput,
-        }
+    /// Returns whether a command may stem from the zeros or the old data of a required input, for a
+    /// product whose reads leave no trace. A leader that has lost the input since its election may
+    /// record that, because nobody has acted on newer data.
+    pub const fn may_have_read_missing_input(&self) -> bool {
+        self.checks.lacks_input() && !self.has_led_with_inputs
     }
 
     /// Returns why the node has not started, or has halted.

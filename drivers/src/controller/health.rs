@@ -54,6 +54,9 @@ pub struct CycleSettings {
     pub reserved: ReservedIds,
     /// Whether the log's medium wears out. FRAM does not.
     pub has_wear: bool,
+    /// Whether the product reads its inputs from structures, so that the controller cannot tell
+    /// whether it uses the data of a missing one.
+    pub has_untraced_reads: bool,
 }
 
 /// The health that a board reports to its node.
@@ -72,6 +75,8 @@ pub(super) struct BoardHealth {
 pub struct Checks {
     /// Set them before the first cycle.
     pub settings: CycleSettings,
+    /// Since when the board receives frames.
+    pub(super) started_at: Instant,
     /// The start of this cycle, and that of the last one.
     pub(super) now: Instant,
     pub(super) previous: Instant,
@@ -98,12 +103,16 @@ pub struct Checks {
     job_until: Instant,
     /// When the node last knew no leader.
     pub(super) leaderless_at: Instant,
+    /// Since when the board misses fewer monitored inputs than its leader.
+    pub(super) hears_more_since: Option<Instant>,
 
     // The results of this cycle's checks.
     warning: CycleWarning,
     /// The first check that has failed.
     missing: Option<BoardReason>,
     lacks_input: bool,
+    /// The number of missing monitored inputs.
+    pub(super) silent_devices: u8,
     /// Whether the board would make a live value jump, and may still receive it.
     pub(super) awaits_live_value: bool,
     /// When the first required input and the first monitored one will be missing.
@@ -117,6 +126,7 @@ impl Checks {
         (self.previous, self.now) = (self.now, now);
         (self.required_end, self.monitored_end) = (NEVER, NEVER);
         (self.missing, self.lacks_input, self.awaits_live_value) = (None, false, false);
+        self.silent_devices = 0;
         if now >= self.event_end {
             self.event = CycleWarning::default();
         }
@@ -171,23 +181,36 @@ impl Checks {
         }
     }
 
+    /// Returns whether an input that has had no frame counts as required. Otherwise a product would
+    /// act on its zeros after each start, although the device works.
+    pub(super) fn awaits_first_frame(&self, input: &Input) -> bool {
+        self.settings.has_untraced_reads && input.kind.has_timeout() && self.now < self.started_at + input.timeout
+    }
+
     /// Checks an input that is missing from `end` on, and whose frames reveal `mistake`.
-    pub(super) fn check_input(&mut self, input: &Input, end: Instant, mut mistake: CycleWarning) {
-        let is_monitored = input.kind == InputKind::Monitored;
+    pub(super) fn check_input(
+        &mut self,
+        frame: FrameAddress,
+        kind: InputKind,
+        end: Instant,
+        mut mistake: CycleWarning,
+    ) {
+        let is_monitored = kind == InputKind::Monitored;
         self.warn(mistake);
-        if input.kind == InputKind::Optional {
+        if kind == InputKind::Optional {
             return;
         }
         let first_end = if is_monitored { &mut self.monitored_end } else { &mut self.required_end };
         *first_end = end.min(*first_end);
         if self.now >= end && is_monitored {
-            self.warn(input.address.warning(WarningKind::SILENT_DEVICE, 0));
+            self.silent_devices = self.silent_devices.saturating_add(1);
+            self.warn(frame.warning(WarningKind::SILENT_DEVICE, 0));
         } else if self.now >= end {
             self.lacks_input = true;
             mistake.add(self.event);
             // The later kinds do not keep an input from arriving.
             let cause = if mistake.kind <= WarningKind::SHORT_TIMEOUT { mistake.kind } else { WarningKind::NONE };
-            self.miss(BoardReason::Input { id: input.address.id, bus: input.address.bus, cause });
+            self.miss(BoardReason::Input { id: frame.id, bus: frame.bus, cause });
         }
     }
 
@@ -222,7 +245,7 @@ impl Checks {
             self.now >= self.monitored_end + Duration(timeout.0 / 2)
                 || without_commands > timeout.times(COMMAND_BUS_TIMEOUTS)
         } else {
-            self.now >= self.monitored_end
+            self.now >= self.monitored_end && !self.hears_more_than_leader()
                 || self.now < self.holdoff_until
                 || without_commands > Duration::ZERO
                 || self.awaits_live_value
@@ -231,6 +254,13 @@ impl Checks {
         let end = self.required_end + self.grace() + self.settings.release + self.lease_margin();
         let until = if has_passed && self.missing.is_none() { end } else { Instant(0) };
         BoardHealth { until, is_degraded, has_job: !is_leader && !is_degraded && self.now < self.job_until }
+    }
+
+    /// Returns whether the leader should yield to this board, although it misses a monitored input.
+    /// The delay lets all boards notice a device that has failed or returned for all of them, and
+    /// lets the leader first try a board that misses none.
+    fn hears_more_than_leader(&self) -> bool {
+        self.hears_more_since.is_some_and(|since| self.now >= since + self.settings.election_timeout)
     }
 
     /// Returns how long before the end of the lease the program or a port ends an output.

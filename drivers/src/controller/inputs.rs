@@ -7,7 +7,7 @@ mod slot;
 use quoring_core::Duration;
 
 pub use self::mailbox::{InputMailbox, InputReceiver, ReceivedFrame};
-pub use self::slot::{InputSlot, InputState, MissingInputUse};
+pub use self::slot::{InputSlot, InputState};
 pub(super) use self::slot::{begin_control, check, end_control};
 use super::identifiers::FrameAddress;
 
@@ -84,8 +84,8 @@ impl Input {
         Self::of_kind(InputKind::Required, FrameAddress::of(id), size, timeout)
     }
 
-    /// A board that misses this input for `timeout` stays healthy, but yields to one that receives
-    /// all monitored inputs. Check [`Cycle::is_missing`](super::Cycle::is_missing) before you use
+    /// A board that misses this input for `timeout` stays healthy, but yields to one that misses
+    /// fewer monitored inputs. Check [`Cycle::is_missing`](super::Cycle::is_missing) before you use
     /// it.
     #[must_use]
     pub const fn monitored(id: u32, size: u8, timeout: Duration) -> Self {
@@ -122,7 +122,8 @@ impl Input {
     }
 
     /// Compares only these bits of the identifier. [`Cycle::id`](super::Cycle::id) returns the
-    /// identifier of the last frame. Frames from all matching senders overwrite each other.
+    /// identifier of the last frame. Frames from all matching senders overwrite each other. The
+    /// identifiers of the product's outputs are left out.
     ///
     /// A J1939 receiver must ignore the priority, and the source address can change at run time:
     ///
@@ -166,10 +167,16 @@ impl Input {
     }
 
     /// Returns whether the identifier of a frame matches.
+    #[doc(hidden)]
     #[inline]
-    pub(crate) const fn accepts(&self, frame: FrameAddress) -> bool {
+    pub const fn accepts(&self, frame: FrameAddress) -> bool {
         let FrameAddress { id, is_extended, bus } = self.address;
         (id ^ frame.id) & self.mask == 0 && is_extended == frame.is_extended && bus == frame.bus
+    }
+
+    /// Returns whether several identifiers match.
+    pub(super) const fn has_mask(&self) -> bool {
+        self.filter().1 != self.address.all_bits()
     }
 
     /// Returns whether the settings must not list both inputs: they are the same, or one frame

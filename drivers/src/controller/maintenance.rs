@@ -6,6 +6,7 @@ mod frames;
 mod inbox;
 mod machine_id;
 mod rules;
+mod silent_devices;
 
 use quoring_core::{Duration, Instant, Members, NodeId, NodeSet, Role};
 use quoring_ports::{Clock, Link, PolledStore};
@@ -15,11 +16,12 @@ pub use self::buttons::{BEGIN, ERASE};
 pub use self::frames::{BoardReason, MaintenanceFrame, is_valid_health_id};
 pub use self::inbox::MaintenanceInbox;
 use self::rules::{BoardStatus, ButtonAction, MaintenanceActions, MaintenanceRules, NodeStatus};
+use self::silent_devices::LeaderReport;
+use super::BUSES;
 use super::binding::{Binding, MaintenanceBinding, OutgoingFrame};
 use super::cycle::NodePhase;
 use super::error_code::ErrorCode;
 use super::identifiers::FrameAddress;
-use super::{BUSES, outputs};
 use crate::plain::{PlainNode, Request};
 use crate::status::Diagnosis;
 
@@ -50,9 +52,12 @@ pub struct Maintenance {
     /// The request that makes the spares voters.
     adding: Option<Request>,
     /// When each [`Kind`] of frame is next due on each bus.
-    due: [[Instant; BUSES]; 3],
+    due: [[Instant; BUSES]; 4],
     diagnosis: Diagnosis,
     rules: MaintenanceRules,
+    leader_report: LeaderReport,
+    /// The number of missing monitored inputs that this board reports as the leader, or 0.
+    silent_devices: u8,
 }
 
 #[derive(Clone, Copy)]
@@ -60,6 +65,7 @@ enum Kind {
     Health,
     Reason,
     Announcement,
+    SilentDevices,
 }
 
 impl Maintenance {
@@ -72,6 +78,8 @@ impl Maintenance {
             due: Default::default(),
             diagnosis: Diagnosis::new(),
             rules: MaintenanceRules::default(),
+            leader_report: LeaderReport::default(),
+            silent_devices: 0,
         }
     }
 
@@ -104,6 +112,7 @@ impl Maintenance {
         self.rules.hear(&board, inbox);
         let actions = self.rules.step(&board);
         self.send_frames(binding, &board, actions.announce);
+        self.compare_inputs(binding, &board, inbox);
         if let Some(machine) = actions.join {
             adopt(binding, machine);
         }
@@ -157,13 +166,26 @@ impl Maintenance {
         }
     }
 
+    fn compare_inputs<'a>(&mut self, binding: &mut impl Binding<'a>, board: &BoardStatus, inbox: &MaintenanceInbox) {
+        let count = self.leader_report.compare(board, inbox, &mut binding.state().checks);
+        if core::mem::replace(&mut self.silent_devices, count) != count {
+            self.due[Kind::SilentDevices as usize] = Default::default();
+        }
+        if count > 0 {
+            let (id, data) = MaintenanceFrame::encode_silent_devices(self.settings.health.id, board.id, count);
+            self.repeat(binding, board, Kind::SilentDevices, id, &data);
+        }
+    }
+
     /// Sends a frame on each bus on which it is due.
     fn repeat<'a>(&mut self, binding: &mut impl Binding<'a>, board: &BoardStatus, kind: Kind, id: u32, data: &[u8]) {
         // A port refuses a frame that it cannot withdraw in time. The timeout outlasts any stall.
         let end = board.now + board.election_timeout.max(PERIOD);
         for (bus, due) in (0..).zip(&mut self.due[kind as usize]) {
             let frame = OutgoingFrame { address: FrameAddress { id, bus, ..self.settings.health }, is_fd: false, data };
-            outputs::repeat(binding, &frame, board.now..end, PERIOD, due);
+            if board.now >= *due && binding.send_until(&frame, end) != ErrorCode::BUSY {
+                *due = board.now + PERIOD;
+            }
         }
     }
 

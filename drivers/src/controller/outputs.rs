@@ -1,11 +1,14 @@
 //! The frames that the active board sends. The port withdraws them at the end of the lease, even if
 //! the program hangs.
 
-use core::mem::take;
-use core::ops::Range;
+mod withdrawals;
+
+use core::mem::{replace, take};
 
 use quoring_core::{Duration, Instant};
 
+use self::withdrawals::Delivery;
+pub use self::withdrawals::Withdrawals;
 use super::CLASSIC_DATA;
 use super::binding::{Binding, OutgoingFrame};
 use super::error_code::ErrorCode;
@@ -27,7 +30,8 @@ const ONCE: Duration = Duration(u64::MAX);
 /// stop.
 ///
 /// Unless the log is in a separate flash bank, an erase can delay a frame, by up to 40 ms on an
-/// STM32G0.
+/// STM32G0. If the CAN controller is full, the most overdue output goes first. One that waits for
+/// an election timeout causes [a warning](super::Warning::LateOutput).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Output {
     pub(crate) address: FrameAddress,
@@ -129,8 +133,13 @@ impl Output {
 /// The state of an output. It consists of integers and flags, and starts as zeros.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OutputState {
-    /// When the next frame is due.
-    due: Instant,
+    /// When the port has taken the last frame.
+    queued_at: Instant,
+    /// Since when the port refuses the frame in each cycle.
+    waits_since: Instant,
+    delivery: Delivery,
+    /// Whether the port has refused the frame in this cycle.
+    is_refused: bool,
     /// Whether the product has set the data in its last call.
     is_set: bool,
     /// Whether the port has taken a frame with this data, and the product has kept setting it.
@@ -160,51 +169,39 @@ impl OutputSlot<'_> {
         copy(data, self.data);
     }
 
-    /// Sends a frame if one is due at the start of `valid`. Returns when the next one is.
-    fn send<'a>(&mut self, binding: &mut impl Binding<'a>, valid: Range<Instant>, lapse: Instant) -> Instant {
-        let (Output { address, size, period, change_interval, is_fd, .. }, state) = (self.output, &mut *self.state);
+    /// Returns when the next frame is due.
+    fn due(&self, election_timeout: Duration) -> Instant {
+        let (Output { period, change_interval, .. }, state) = (self.output, &*self.state);
         let min_interval = change_interval.unwrap_or_default();
-        // The last frame left one period before `due`. Its repetition keeps the minimum interval.
-        let may_be_withdrawn = min_interval > Duration::ZERO && state.due.saturating_sub(period) < lapse;
-        let is_urgent = change_interval.is_some() && !state.is_sent || may_be_withdrawn;
-        let mut earliest = if is_urgent { state.due.saturating_sub(period - min_interval) } else { state.due };
+        let interval = match state.delivery {
+            _ if !state.is_set => return NEVER,
+            Delivery::None => return Instant(0),
+            _ if change_interval.is_some() && !state.is_sent => min_interval,
+            Delivery::Withdrawn => min_interval,
+            // A doubt can arise in each round, and must not flood the bus. A faster output is
+            // repeated within the longest gap anyway.
+            Delivery::Doubtful => min_interval.max(Duration(election_timeout.0 / 2)),
+            Delivery::Queued => period,
+        };
+        state.queued_at + interval.min(period)
+    }
+
+    /// Passes a frame to the port. It stays due unless the result is [`OK`](ErrorCode::OK).
+    fn send<'a>(&mut self, binding: &mut impl Binding<'a>, end: Instant) -> ErrorCode {
+        let (Output { address, size, is_fd, .. }, state) = (self.output, &mut *self.state);
         let data = self.data.get(..size.into()).unwrap_or_default();
-        let result = repeat(binding, &OutgoingFrame { address, is_fd, data }, valid, period, &mut earliest);
-        if result != ErrorCode::BUSY {
-            state.due = earliest;
-        }
-        if result == ErrorCode::OK {
-            state.is_sent = true;
+        let result = binding.send_until(&OutgoingFrame { address, is_fd, data }, end);
+        let now = binding.state().now;
+        state.is_refused = result != ErrorCode::OK;
+        if !state.is_refused {
+            (state.queued_at, state.delivery, state.is_sent) = (now, Delivery::Queued, true);
             if self.output.live_input().is_some() {
                 binding.for_each_input(&mut |_, input| input.hear_own(address, data));
             }
+        } else if now - state.waits_since >= binding.state().checks.settings.election_timeout {
+            binding.state().checks.note(address.warning(WarningKind::LATE_OUTPUT, 0));
         }
-        earliest
-    }
-}
-
-/// The last two ends of the lease with which frames were passed to the port, the older one first.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct RecentEnds {
-    ends: [Instant; 2],
-    /// The frames before this time may have been withdrawn.
-    lapse: Instant,
-}
-
-impl RecentEnds {
-    /// Notes the lease's `end`. Returns whether it is new, and the port may have withdrawn frames
-    /// since the last one, as it does with those that end within `margin`.
-    ///
-    /// The first renewal after a frame can stem from an earlier round. Only the second one shows
-    /// that the bus has worked since, so the older end counts.
-    fn follows_lapse(&mut self, end: Instant, now: Instant, margin: Duration) -> bool {
-        let [older, newer] = self.ends;
-        if end == newer {
-            return false;
-        }
-        let has_lapsed = older.min(newer) <= now + margin;
-        *self = if has_lapsed { Self { ends: [end, end], lapse: now } } else { Self { ends: [newer, end], ..*self } };
-        has_lapsed
+        result
     }
 }
 
@@ -223,7 +220,13 @@ pub(super) fn check<'a>(binding: &mut impl Binding<'a>) {
 
 /// Prepares a call of `control`, which must set each output again.
 pub(super) fn begin_control<'a>(binding: &mut impl Binding<'a>) {
-    binding.for_each_output(&mut |_, slot| slot.state.is_sent &= take(&mut slot.state.is_set));
+    let now = binding.state().now;
+    binding.for_each_output(&mut |_, slot| {
+        slot.state.is_sent &= take(&mut slot.state.is_set);
+        if !take(&mut slot.state.is_refused) {
+            slot.state.waits_since = now;
+        }
+    });
 }
 
 /// Sends the outputs that are due, on the active board. Returns when the next one is.
@@ -232,39 +235,27 @@ pub(super) fn send_frames<'a>(binding: &mut impl Binding<'a>) -> Instant {
     let state = binding.state();
     // With a hidden lease, the product has set its outputs for a standby. A cycle follows at once.
     if !state.is_active(lease, checked) {
+        state.withdrawals.note_standby();
         return NEVER;
     }
-    let now = state.now;
-    let follows_lapse = state.recent_ends.follows_lapse(lease.end(), now, state.checks.lease_margin());
-    let lapse = state.recent_ends.lapse;
-    let mut next = NEVER;
-    binding.for_each_output(&mut |binding, slot| {
-        // A frame that was refused or withdrawn must not cost a whole period.
-        if follows_lapse && slot.output.change_interval.unwrap_or_default() == Duration::ZERO {
-            slot.state.due = now;
+    let (now, timeout) = (state.now, state.checks.settings.election_timeout);
+    let deliveries = Withdrawals::check(binding, lease.end());
+    let (mut next, mut retry) = (NEVER, NEVER);
+    binding.for_each_output(&mut |_, slot| {
+        if let Some(&delivery) = deliveries.get(usize::from(slot.output.address.bus)) {
+            slot.state.delivery = slot.state.delivery.min(delivery);
         }
-        if slot.state.is_set {
-            next = next.min(slot.send(binding, now..lease.end(), lapse));
-        }
+        next = next.min(slot.due(timeout));
     });
-    if next > now { next } else { now + RETRY }
-}
-
-/// Sends a frame if it is `due` at the start of `valid`. It stays due while the port is full.
-/// The result is [`BUSY`](ErrorCode::BUSY) unless `due` has advanced.
-pub(super) fn repeat<'a>(
-    binding: &mut impl Binding<'a>,
-    frame: &OutgoingFrame<'_>,
-    valid: Range<Instant>,
-    period: Duration,
-    due: &mut Instant,
-) -> ErrorCode {
-    if valid.start < *due {
-        return ErrorCode::BUSY;
+    // The most overdue output goes first, so that no other one can starve it.
+    while next <= now && next != NEVER {
+        let turn = replace(&mut next, NEVER);
+        binding.for_each_output(&mut |binding, slot| {
+            if slot.due(timeout) == turn && slot.send(binding, lease.end()) == ErrorCode::BUSY {
+                retry = now + RETRY;
+            }
+            next = Some(slot.due(timeout)).filter(|&due| due > turn).map_or(next, |due| due.min(next));
+        });
     }
-    let result = binding.send_until(frame, valid.end);
-    if result != ErrorCode::BUSY {
-        *due = valid.start + period;
-    }
-    result
+    next.min(retry)
 }

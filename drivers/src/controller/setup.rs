@@ -34,6 +34,10 @@ pub enum Mistake {
     Period(FrameAddress),
     /// The input has the timeout 0.
     Timeout(FrameAddress),
+    /// An output has the only identifier of this input or command input.
+    OwnFrame(FrameAddress),
+    /// The periodic outputs up to this one exceed the declared load of their bus.
+    Load(FrameAddress),
 }
 
 /// What a product declares. Each function returns the item at a position, from 0.
@@ -75,6 +79,11 @@ impl Declarations<'_> {
             require(timeout != Duration::ZERO, Mistake::Timeout(address))?;
         }
         self.check_frames(self.commands)?;
+        // The other boards would take the output for the device's frame.
+        for input in all(self.inputs, 0).chain(all(self.commands, 0)) {
+            let is_sent = all(self.outputs, 0).any(|output| output.address == input.address);
+            require(!is_sent || input.has_mask() || input.kind == InputKind::Live, Mistake::OwnFrame(input.address))?;
+        }
         let as_input =
             |output: Output| Input::of_kind(InputKind::Optional, output.address, output.size, Duration::ZERO);
         self.check_frames(&|position| (self.outputs)(position).map(as_input))

@@ -2,6 +2,9 @@
 
 use quoring_core::{Config, ConfigError, Duration, divide_word};
 
+use super::health::micros;
+use super::outputs::Output;
+use super::setup::Mistake;
 use crate::engine::timing::{FlashTiming, NodeTiming};
 use crate::transport::can::{CanConfig, round_trip_frames};
 
@@ -83,4 +86,26 @@ impl BoardTiming {
         self.node_timing(config).set_shortest_timeout(config);
         Ok(())
     }
+}
+
+/// Checks that the periodic outputs on the bus with this `number` do not exceed `bus_load`, in whole
+/// percent. The timeouts would leave the cluster too little time.
+///
+/// # Errors
+/// The output at which they do.
+pub fn check_output_load(
+    outputs: impl Iterator<Item = Output>,
+    (number, bus): (u8, CanConfig),
+    bus_load: u8,
+) -> Result<(), Mistake> {
+    const STEPS_PER_PERCENT: u32 = 100;
+    let mut load = 0_u32;
+    for Output { address, size, period, is_fd, .. } in outputs.filter(|output| output.address.bus == number) {
+        let time = bus.micros_of_other_frame(size.into(), address.is_extended, is_fd);
+        load = load.saturating_add(divide_word(time.saturating_mul(100 * STEPS_PER_PERCENT), micros(period).max(1)).0);
+        if load >= (u32::from(bus_load) + 1) * STEPS_PER_PERCENT {
+            return Err(Mistake::Load(address));
+        }
+    }
+    Ok(())
 }

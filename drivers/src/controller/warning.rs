@@ -24,6 +24,8 @@ impl WarningKind {
     pub const NO_SIZE: Self = Self(8);
     /// The log gets so many entries that its flash soon wears out. The value is those per minute.
     pub const COMMAND_RATE: Self = Self(9);
+    /// The port has refused the frame of an output for an election timeout.
+    pub const LATE_OUTPUT: Self = Self(10);
 
     /// Returns the place in the order of importance. `NO_SIZE` comes last, to hide nothing.
     const fn rank(self) -> u8 {

@@ -99,6 +99,9 @@ pub(super) fn other_frame(frame: &LoggedFrame, service: Option<MaintenanceFrame>
         Some(MaintenanceFrame::Announcement(node, _)) => format!("node {node} announces its machine"),
         Some(MaintenanceFrame::Health(report)) => health(&report),
         Some(MaintenanceFrame::Reason(node, reason)) => format!("node {node} {}", reason_texts(reason).0),
+        Some(MaintenanceFrame::SilentDevices(node, count)) => {
+            format!("node {node} misses {count} of its monitored inputs")
+        }
         None => if frame.is_from_bus() { "another device" } else { "an error frame" }.into(),
     }
 }

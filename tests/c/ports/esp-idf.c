@@ -240,6 +240,9 @@ static void a_frame_is_withdrawn_although_the_one_before_became_due_during_the_c
     assert(quoring_esp_twai_send_until(&frame, 0, true_us + 2 * TICK_US) == QUORING_OK);
     compute(2 * TICK_US);
     assert(tx_signal != TWAI_SIGNAL);
+    uint32_t withdrawals = *quoring_port_withdrawals(quoring_esp_twai_send_until);
+    quoring_port_tend_bus();
+    assert(*quoring_port_withdrawals(quoring_esp_twai_send_until) > withdrawals);
     is_alone = false;
     quoring_task_unlock();
 }

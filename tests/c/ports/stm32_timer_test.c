@@ -132,8 +132,10 @@ static void the_earliest_end_counts(void)
     for (int order = 0; order < 2; order++) {
         assert(ports[bus].send_until(&(quoring_can_frame_t){.id = 0x203}, 0, after(ends[order][0])) == QUORING_OK);
         assert(send_for(ends[order][1]) == QUORING_OK);
+        uint32_t withdrawals = *quoring_port_withdrawals(ports[bus].send_until);
         timer_run(LEASE_US);
         assert(can_run_bus(bus) == 0);
+        assert(*quoring_port_withdrawals(ports[bus].send_until) == withdrawals + 1 && !quoring_port_withdrawals(NULL));
     }
 }
 

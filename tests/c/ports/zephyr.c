@@ -387,8 +387,10 @@ static void a_frame_is_withdrawn_in_time_after_the_program_has_started_the_contr
     assert(quoring_task_lock());
     for (int round = 0; round < 2; round++) {
         is_shorted = true;
+        uint32_t withdrawals = *quoring_port_withdrawals(quoring_zephyr_can_send_until);
         assert(quoring_zephyr_can_send_until(&frame, 0, quoring_zephyr_now_us() + latency_us) == QUORING_OK);
         sleep_ticks(3);
+        assert(*quoring_port_withdrawals(quoring_zephyr_can_send_until) == withdrawals + 1);
         is_shorted = false;
         assert(can_start(&zephyr_canbus) == 0); /* so it was stopped */
     }

@@ -24,7 +24,8 @@ uint32_t quoring_port_margin_us(void);
  * latency of a few milliseconds. */
 uint32_t quoring_port_own_margin_us(void);
 
-/* quoring_controller.h describes these two. */
+/* quoring_controller.h describes these three. */
+const volatile uint32_t *quoring_port_withdrawals(int (*send_until)(const quoring_can_frame_t *, uint8_t, uint64_t));
 const quoring_flash_timing_t *quoring_port_flash_timing(void);
 int quoring_port_command_filter(uint8_t bus, uint32_t id, uint32_t mask, uint8_t flags, void (*on_overrun)(void));
 

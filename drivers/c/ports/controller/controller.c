@@ -6,6 +6,7 @@ __attribute__((weak)) uint32_t quoring_port_margin_us(void);
 __attribute__((weak)) uint32_t quoring_port_own_margin_us(void);
 __attribute__((weak)) const quoring_flash_timing_t *quoring_port_flash_timing(void);
 __attribute__((weak)) int quoring_port_command_filter(uint8_t bus, uint32_t id, uint32_t mask, uint8_t flags, void (*on_overrun)(void));
+__attribute__((weak)) const volatile uint32_t *quoring_port_withdrawals(int (*send_until)(const quoring_can_frame_t *, uint8_t, uint64_t));
 __attribute__((weak)) void quoring_port_tend_bus(void);
 
 typedef char quoring_queued_frames_must_be_a_power_of_two[QUORING_QUEUED_FRAMES & (QUORING_QUEUED_FRAMES - 1) ? -1 : 1];
@@ -150,6 +151,7 @@ int quoring_controller_open_with(int (*start)(quoring_t **, void *, size_t, cons
     program->margin_us = quoring_port_margin_us;
     program->port_margin_us = quoring_port_own_margin_us;
     program->flash_timing = quoring_port_flash_timing;
+    for (int bus = 0; bus < 2 && quoring_port_withdrawals; bus++) program->withdrawals[bus] = quoring_port_withdrawals(board->send_until[bus]);
     return quoring_binding_open(&qctl.binding);
 }
 

@@ -29,12 +29,16 @@ extern "C" {
 /* ---- Inputs and outputs ----------------------------------------------------------------------
  * Add them before quoring_controller_open(). A board is healthy enough to drive while it
  * receives all required inputs, can send on the buses of all outputs, and can get commands applied.
- * The controller does not open if two inputs or two outputs have the same frames, or if one has an
- * identifier of the cluster or the maintenance part.
+ * The controller does not open if two of them have the same frames, or if one has an identifier of
+ * the cluster or the maintenance part. Nor does it if the periodic outputs exceed the `bus_load` of
+ * the derived timeouts, or else 75 %.
  *
  * Set each timeout to at least three frame periods. A board can lose frames while it erases its
  * flash, so each poll of the node that takes 20 ms or more extends the timeout, by up to an
- * election timeout in total. */
+ * election timeout in total.
+ *
+ * After a start, each input counts as required until its first frame or its timeout. So neither an
+ * output nor a command stems from its zeros while the device works. */
 
 /* The last frame with one identifier. It changes only between two calls of `control`. */
 typedef struct quoring_input {
@@ -55,7 +59,8 @@ typedef struct quoring_input {
     } own;
 } quoring_input_t;
 
-/* A frame that only the lease holder sends, and that never arrives after the lease ends. */
+/* A frame that only the lease holder sends, and that never arrives after the lease ends. If the CAN
+ * controller is full, the most overdue output goes first. */
 typedef struct quoring_output {
     uint32_t id;
     uint8_t size, flags, bus; /* as for an input. With QUORING_CAN_FD, it is a CAN FD frame */
@@ -73,8 +78,9 @@ typedef struct quoring_output {
 void quoring_add_input(quoring_input_t *input);
 
 /* Adds an input whose loss leaves the board healthy, such as a drive's status. While it is missing,
- * the output moves to a board that receives all monitored inputs, if there is one. Check
- * `is_missing` before you use its data. */
+ * the output moves to a board that misses fewer monitored inputs, if there is one; without
+ * quoring_add_service(), only to one that misses none. Check `is_missing` before you use its
+ * data. */
 void quoring_add_monitored_input(quoring_input_t *input);
 
 /* Adds an input that has no effect on which board is active. Check `is_missing` before you use its
@@ -86,7 +92,8 @@ void quoring_add_output(quoring_output_t *output);
 /* Selects the frames of one input by an identifier mask, a page, or both. */
 typedef struct quoring_match {
     /* The identifier bits to compare; 0 for all. For J1939, 0x03FFFFFF ignores the priority, and
-     * 0x03FFFF00 also the source address. It must not match a cluster or maintenance identifier. */
+     * 0x03FFFF00 also the source address. It must not match a cluster or maintenance identifier.
+     * The identifiers of the outputs are left out. */
     uint32_t id_mask;
     /* A page of a multiplexed frame: data[position] & mask == value. All 0 for any frame. */
     uint8_t position, mask, value;
@@ -281,7 +288,8 @@ bool quoring_controller_drives(void);
 
 /* Keeps the output pin on so that its load is off at this time: the pin goes off `release_us`
  * earlier. With UINT64_MAX, it is on for as long as this board has the lease. The pin goes off
- * after each call of `control` that does not call this. */
+ * after each call of `control` that does not call this. The last call wins, also with an earlier
+ * time. */
 void quoring_controller_drive_pin(uint64_t until_us);
 
 /* The same for a pin of quoring_add_pin(); any other pin stays off. During its minimum off time,
@@ -328,7 +336,8 @@ bool quoring_controller_read(quoring_command_t *command);
 
 /* Sends a frame that needs no lease, such as the status for a panel. It is withdrawn (aborted) if
  * it cannot arrive by `end_us`. Returns QUORING_BUSY if the CAN controller has no space, and
- * QUORING_E_ARGUMENT for an identifier of the cluster or the maintenance part.
+ * QUORING_E_ARGUMENT for an identifier of the cluster or the maintenance part, or one that matches
+ * an input or a command input: the other boards would take the frame for a device's.
  *
  * It also sends a one-time frame that ends with the lease, such as an NMT start or an SDO write.
  * Send that again if the device does not confirm it:
@@ -389,6 +398,14 @@ void quoring_controller_hear_second(const quoring_can_frame_t *frame, uint8_t fl
  * NULL if that is unknown. */
 const quoring_flash_timing_t *quoring_port_flash_timing(void);
 
+/* Returns the counter of withdrawals behind a `send_until` of the board, or NULL for a function that
+ * the port does not know. The ports for STM32, ESP-IDF and Zephyr define this, and a custom one
+ * should. After each withdrawal, the controller sends the outputs again.
+ *
+ * Without a counter, it does so whenever a frame may have expired. If you send frames that end
+ * before the lease, slow outputs then go out up to twice in each election timeout. */
+const volatile uint32_t *quoring_port_withdrawals(int (*send_until)(const quoring_can_frame_t *, uint8_t, uint64_t));
+
 /* Like quoring_controller_open(), with a custom start function. */
 int quoring_controller_open_with(int (*start)(quoring_t **, void *, size_t, const quoring_config_t *),
                                  const quoring_board_t *board, quoring_config_t *config, quoring_control_t *control);
@@ -436,7 +453,8 @@ enum {
     QUORING_WARNING_DROPPED_COMMAND, /* a frame of command input `id` expired or overflowed */
     QUORING_WARNING_SILENT_DEVICE,   /* the monitored input `id` is missing */
     QUORING_WARNING_NO_SIZE,         /* the frame `id` has data, but its `size` is 0 */
-    QUORING_WARNING_COMMAND_RATE     /* `value` log entries per minute soon wear out the flash */
+    QUORING_WARNING_COMMAND_RATE,    /* `value` log entries per minute soon wear out the flash */
+    QUORING_WARNING_LATE_OUTPUT      /* the port has refused the output `id` for an election timeout */
 };
 
 /* Returns the first of these warnings that applies, with `kind`, `id`, `bus` and `value`; NO_SIZE

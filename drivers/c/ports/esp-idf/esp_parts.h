@@ -24,6 +24,7 @@ typedef struct {
     quoring_can_t bus; /* its `bit_rate` is 0 before quoring_esp_twai() */
     int tx_pin;
     uint32_t frames_of_cluster; /* that the driver has taken; it wraps */
+    volatile uint32_t withdrawals; /* also counts the restarts after bus-off, which empty the queue */
     void (*on_poll)(void);
 } quoring_esp_controller_t;
 

@@ -82,7 +82,7 @@ static int bus_state(void *context)
     if (quoring_esp_controller.on_poll) quoring_esp_controller.on_poll();
     if (twai_get_status_info(&status) != ESP_OK) return QUORING_BUS_FAILED;
     if (status.state == TWAI_STATE_BUS_OFF) twai_initiate_recovery();
-    if (status.state == TWAI_STATE_STOPPED) twai_start();
+    if (status.state == TWAI_STATE_STOPPED && twai_start() == ESP_OK) quoring_esp_controller.withdrawals++;
     if (status.state != TWAI_STATE_RUNNING) return QUORING_BUS_OFF;
     bool is_passive = status.tx_error_counter >= PASSIVE_ERRORS || status.rx_error_counter >= PASSIVE_ERRORS;
     return is_passive ? QUORING_BUS_PASSIVE : QUORING_BUS_ACTIVE;

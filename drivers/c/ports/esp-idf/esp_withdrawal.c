@@ -47,6 +47,7 @@ static void tend(void)
         esp_timer_stop(timer);
     }
     if (!is_cut_off) return;
+    quoring_esp_controller.withdrawals++;
     /* A stop empties the queue, and so does the recovery from bus-off. */
     bool has_stopped = twai_stop() == ESP_OK;
     if (!has_stopped) twai_initiate_recovery();
@@ -93,4 +94,9 @@ int quoring_esp_twai_send_until(const quoring_can_frame_t *frame, uint8_t flags,
     int result = quoring_esp_transmit(frame, flags);
     if (result == QUORING_OK) frames_of_cluster = quoring_esp_controller.frames_of_cluster;
     return result;
+}
+
+const volatile uint32_t *quoring_port_withdrawals(int (*send_until)(const quoring_can_frame_t *, uint8_t, uint64_t))
+{
+    return send_until == quoring_esp_twai_send_until ? &quoring_esp_controller.withdrawals : NULL;
 }

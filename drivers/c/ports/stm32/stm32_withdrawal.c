@@ -23,6 +23,7 @@ typedef struct {
     uint8_t flags;
     uint32_t id;
     uint64_t withdrawal_us;
+    volatile uint32_t withdrawals;
 } last_t;
 
 static last_t lasts[CONTROLLERS];
@@ -35,13 +36,19 @@ static bool is_waiting(controller_t controller)
     return last->is_set && quoring_stm32_can_holds(last->id, last->flags, controller);
 }
 
+static void withdraw(controller_t controller)
+{
+    quoring_stm32_withdraw_from(controller);
+    last_of(controller)->withdrawals++;
+}
+
 /* Sets the alarm for the waiting frames, and returns true, or withdraws them if their deadline has
  * come. */
 static bool set_alarm_for(controller_t controller)
 {
     if (is_waiting(controller)) {
         if (quoring_stm32_set_alarm(last_of(controller)->withdrawal_us)) return true;
-        quoring_stm32_withdraw_from(controller);
+        withdraw(controller);
         quoring_stm32_wake();
     }
     last_of(controller)->is_set = false;
@@ -107,11 +114,19 @@ int quoring_stm32_second_can_send_until(const quoring_can_frame_t *frame, uint8_
 }
 #endif
 
+const volatile uint32_t *quoring_port_withdrawals(int (*send)(const quoring_can_frame_t *, uint8_t, uint64_t))
+{
+#ifdef QUORING_STM32_SECOND_CAN
+    if (send == quoring_stm32_second_can_send_until) return &last_of(SECOND)->withdrawals;
+#endif
+    return send == quoring_stm32_can_send_until ? &last_of(FIRST)->withdrawals : NULL;
+}
+
 /* Waits until the frames with a deadline have left, but withdraws them at `end_us`. */
 static void drain(controller_t controller, uint64_t end_us)
 {
     while (is_waiting(controller) && quoring_stm32_now_us() < end_us) {}
-    if (is_waiting(controller)) quoring_stm32_withdraw_from(controller);
+    if (is_waiting(controller)) withdraw(controller);
 }
 
 /* The alarm's interrupt cannot run while an erase stalls the chip. So no frame with a deadline may

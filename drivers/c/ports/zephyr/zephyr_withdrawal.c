@@ -20,7 +20,7 @@ static uint64_t withdrawal_us; /* the earliest of the waiting frames */
 static bool must_start;
 
 /* A driver may report a frame after the stop, or never. So each frame names the stop before it. */
-static volatile uintptr_t stops;
+static volatile uint32_t stops;
 
 bool quoring_zephyr_has_waiting_frames(void) { return atomic_get(&waiting) > 0; }
 
@@ -89,7 +89,7 @@ static int send_locked(const quoring_can_frame_t *frame, uint8_t flags, uint64_t
 {
     if (is_due(time_us)) return QUORING_E_EXPIRED;
     bool is_first = atomic_inc(&waiting) == 0;
-    int result = quoring_zephyr_transmit(frame, flags, on_sent, (void *)stops);
+    int result = quoring_zephyr_transmit(frame, flags, on_sent, (void *)(uintptr_t)stops);
     if (result != QUORING_OK) {
         atomic_dec(&waiting);
         return result;
@@ -110,4 +110,9 @@ int quoring_zephyr_can_send_until(const quoring_can_frame_t *frame, uint8_t flag
     k_sched_unlock();
     k_mutex_unlock(&mutex);
     return result;
+}
+
+const volatile uint32_t *quoring_port_withdrawals(int (*send_until)(const quoring_can_frame_t *, uint8_t, uint64_t))
+{
+    return send_until == quoring_zephyr_can_send_until ? &stops : NULL;
 }

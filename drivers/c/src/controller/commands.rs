@@ -2,7 +2,7 @@
 
 use core::iter;
 
-use quoring::parts::controller::{Binding, MissingInputUse, report_oversized_command};
+use quoring::parts::controller::{Binding, report_oversized_command};
 
 use super::declarations::micros;
 use super::{BindingPointer, CBinding};
@@ -16,9 +16,7 @@ const FREE: Code = Code(0);
 
 pub fn submit(raw: BindingPointer, slot: Option<&'static RawCommand>, bytes: In<u8>, size: usize) -> bool {
     request(raw, slot, |binding, slot| {
-        // A C product reads its inputs from structures, so any command may rely on stale data.
-        let used = MissingInputUse { has_read: true, has_asked: false };
-        if binding.with_node(|node, state| state.submit_right(node.status().role).allows(used)) == Some(false) {
+        if binding.state().may_have_read_missing_input() {
             return Code::E_EXPIRED;
         }
         let wanted = Some(slot.within_us.get()).filter(|&time| time != 0).map(micros);

@@ -1,5 +1,7 @@
 //! The node, the board and the product of a C program, as a cycle uses them.
 
+use core::sync::atomic::Ordering::Relaxed;
+
 use quoring::parts::Late;
 use quoring::parts::controller::{
     Binding, ControllerState, ErrorCode, InputSlot, OutgoingFrame, OutputSlot, Pin, PinState, report_failure,
@@ -70,6 +72,10 @@ impl Binding<'static> for CBinding {
         raw.data.iter_mut().zip(frame.data).for_each(|(to, from)| *to = *from);
         let flags = declarations::flags(frame.address) + FD * u8::from(frame.is_fd);
         self.board().map_or(Code::E_CALLBACK, |board| board.send_until(frame.address.bus, &raw, flags, end.0)).into()
+    }
+
+    fn withdrawals(&mut self, bus: u8) -> Option<u32> {
+        self.raw().withdrawals.get(usize::from(bus))?.map(|counter| counter.load(Relaxed))
     }
 
     fn drive_until(&mut self, pin: u8, end: Instant) {

@@ -3,7 +3,8 @@
 use core::sync::atomic::Ordering::Release;
 
 use quoring::parts::controller::{
-    Binding, ControllerState, CycleSettings, DEFAULT_BUS_LOAD, Declarations, FrameAddress, Mistake, ReservedIds,
+    Binding, ControllerState, CycleSettings, DEFAULT_BUS_LOAD, Declarations, FrameAddress, HIGHEST_BUS_LOAD, Mistake,
+    ReservedIds, check_output_load,
 };
 use quoring::{ClusterId, Config, NodeId, NodeSet};
 
@@ -55,10 +56,12 @@ impl Refusal {
             | Self::NoDrift
             | Self::NoRelease
             | Self::NoTimeout => Code::E_TIMEOUTS,
-            Self::Declaration(Mistake::HealthId | Mistake::BitRate | Mistake::CommandBuses | Mistake::NoBus(_)) => {
-                Code::E_BUS
-            }
-            Self::Declaration(Mistake::Reserved(_) | Mistake::Page(_) | Mistake::Duplicate(_))
+            Self::Declaration(
+                Mistake::HealthId | Mistake::BitRate | Mistake::CommandBuses | Mistake::NoBus(_) | Mistake::Load(_),
+            ) => Code::E_BUS,
+            Self::Declaration(
+                Mistake::Reserved(_) | Mistake::Page(_) | Mistake::Duplicate(_) | Mistake::OwnFrame(_),
+            )
             | Self::SharedMatch
             | Self::NoStopCommand
             | Self::NoMaintenance => Code::E_ARGUMENT,
@@ -114,9 +117,12 @@ fn check(binding: &mut CBinding) -> Result<(), Refusal> {
         Some(maintenance) => (maintenance.open)(binding, config)?,
         None => Refusal::NoMaintenance.unless(tables.omits_service.get() != 0)?,
     }
+    let mut bus_load = HIGHEST_BUS_LOAD.min(100_u8.saturating_sub(config.additions.free_bus));
     if config.election_timeout_us == 0 {
         derive_timeouts(binding, board, config)?;
+        bus_load = DEFAULT_BUS_LOAD;
     }
+    check_load(tables, config, bus_load).map_err(Refusal::Declaration)?;
     tables.parts.queue.get().map_or(Ok(()), |queue| (queue.open)(binding))?;
     match tables.stop_command() {
         Some(command) => Refusal::StopSize.unless(command.len() <= command_limit(binding)),
@@ -135,6 +141,16 @@ fn check_board(tables: &Tables, board: &RawBoard, config: &RawConfig) -> Result<
 /// Returns the size of the largest command. The start of the node names an invalid configuration.
 pub(super) fn command_limit(binding: &mut CBinding) -> usize {
     Settings::new(&binding.raw().config.as_input()).map_or(usize::MAX, |it| it.sizes.command_limit())
+}
+
+fn check_load(tables: &Tables, config: &RawConfig, bus_load: u8) -> Result<(), Mistake> {
+    for (number, can) in (0..).zip(&can_buses(config)) {
+        // The start of the node names an invalid bus.
+        if let Some(Ok(bus)) = can.as_ref().map(RawCan::bus) {
+            check_output_load(tables.outputs().map(|raw| declarations::output(&raw)), (number, bus), bus_load)?;
+        }
+    }
+    Ok(())
 }
 
 fn derive_timeouts(binding: &mut CBinding, board: &RawBoard, config: &RawConfig) -> Result<(), Refusal> {
@@ -164,6 +180,7 @@ pub(super) fn cycle_settings(binding: &mut CBinding) -> Result<CycleSettings, Co
         port_margin: micros(port_margin.run().unwrap_or(0)),
         reserved: reserved_ids(binding.tables, config),
         has_wear: config.flash.overwrites == 0,
+        has_untraced_reads: true,
     })
 }
 

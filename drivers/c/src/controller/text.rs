@@ -149,6 +149,20 @@ fn mistake_text(mistake: Mistake) -> Text {
             frame,
         ),
         Mistake::Period(frame) => (text!(c"the output @ needs `period_us`"), frame),
+        Mistake::OwnFrame(frame) => (
+            text!(
+                c"the frame @ is both an input and an output, so the boards would take each other for the device: \
+                  change one `id`, or call quoring_add_live_output()"
+            ),
+            frame,
+        ),
+        Mistake::Load(frame) => (
+            text!(
+                c"the outputs up to @ exceed the bus load: raise `bus_load` of quoring_derive_timeouts(), their \
+                  periods or the bit rate"
+            ),
+            frame,
+        ),
         Mistake::Timeout(frame) => (
             text!(
                 c"the input @ needs `timeout_us`: set three periods, and call quoring_add_optional_input() if the \
@@ -178,6 +192,9 @@ const fn warning_text(kind: WarningKind) -> &'static CStr {
         }
         WarningKind::COMMAND_RATE => {
             text!(c"# commands per minute soon wear out the flash: submit only changes, and filter a keypad's repeats")
+        }
+        WarningKind::LATE_OUTPUT => {
+            text!(c"the output @ is late: send fewer frames, lower the load of its bus, or check `send_until`")
         }
         _ => text!(c""),
     }

@@ -66,7 +66,7 @@ pub struct RawTables<Parts, Timer: 'static> {
     pub omits_stop: Cell<u8>,
     pub is_open: AtomicBool,
     pub inbox: MaintenanceInbox,
-    pub maintenance: Opaque<Late<Maintenance>, 40>,
+    pub maintenance: Opaque<Late<Maintenance>, 45>,
 }
 
 impl<Parts, Timer> RawTables<Parts, Timer> {

@@ -107,7 +107,7 @@ pub struct RawOutputSlot {
     /// The first field of `quoring_change_t`.
     pub min_interval_us: Cell<Option<&'static Cell<u32>>>,
     pub kind: Cell<u32>,
-    pub(super) state: Opaque<OutputState, 2>,
+    pub(super) state: Opaque<OutputState, 3>,
 }
 
 /// Returns where C places a `T` that follows the first fields and `width` bytes of data.

@@ -116,6 +116,12 @@ static int send_on_second(const quoring_can_frame_t *frame, uint8_t flags, uint6
     return quoring_rig_send_on(QUORING_SECOND_LINK, frame, flags, end_us);
 }
 
+__attribute__((weak)) const volatile uint32_t *quoring_port_withdrawals(int (*send_until)(const quoring_can_frame_t *, uint8_t, uint64_t))
+{
+    if (send_until != send_on_first && send_until != send_on_second) return NULL;
+    return &qrig_entered()->ports[send_until == send_on_second].withdrawals;
+}
+
 __attribute__((weak)) const quoring_flash_timing_t *quoring_port_flash_timing(void)
 {
     const board_t *board = qrig_entered();

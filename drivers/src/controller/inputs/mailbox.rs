@@ -13,12 +13,15 @@ use crate::controller::identifiers::FrameAddress;
 use crate::plain::copy;
 
 /// A frame that is not the cluster's.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
+#[expect(missing_debug_implementations, reason = "it contains a function")]
 pub struct ReceivedFrame<'d> {
     /// Its identifier and bus.
     pub address: FrameAddress,
     /// Its data.
     pub data: &'d [u8],
+    /// Returns whether it is one of the product's outputs, and so comes from another board.
+    pub is_output: &'d dyn Fn() -> bool,
 }
 
 /// What the interrupt writes for one input, apart from the data. It starts as zeros.
@@ -53,7 +56,8 @@ impl InputReceiver<'_> {
 
     fn store(&self, frame: &ReceivedFrame<'_>) -> bool {
         let Self { input, mailbox, bytes } = self;
-        if !input.page.contains(frame.data) {
+        // Without a mask, only the input of a live output can have an output's identifier.
+        if !input.page.contains(frame.data) || input.has_mask() && (frame.is_output)() {
             return false;
         }
         let size = frame.data.len().min(FD_DATA) as u8 + 1;

@@ -5,11 +5,10 @@ use core::mem::take;
 
 use quoring_core::Duration;
 
+use super::InputKind;
 use super::history::InputHistory;
 use super::mailbox::{InputMailbox, InputReceiver};
-use super::{Input, InputKind};
 use crate::controller::binding::Binding;
-use crate::controller::commands::SubmitRight;
 use crate::controller::health::Checks;
 use crate::controller::identifiers::FrameAddress;
 use crate::controller::warning::WarningKind;
@@ -31,18 +30,21 @@ pub struct InputState {
     id: u32,
     has_frame: bool,
     /// Whether a frame has been taken since the last check.
-    is_unchecked: bool,
-    /// Asking for one missing input does not excuse reading another one.
-    missing_use: Cell<MissingInputUse>,
+    is_new: bool,
+    reading: Cell<Reading>,
 }
 
-/// What a product has done with a required input since it went missing.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct MissingInputUse {
-    /// Whether it has read the data.
-    pub has_read: bool,
-    /// Whether it has learned that the input is missing.
-    pub has_asked: bool,
+/// Whether the product knows that the data which it reads is that of a missing input.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[repr(u8)]
+enum Reading {
+    #[default]
+    None,
+    /// It has asked in this call of `control`.
+    Checked,
+    /// It has read without asking. That lasts until it asks or a frame arrives, because it may keep
+    /// the data for a later cycle, as in a filter.
+    Unchecked,
 }
 
 impl InputState {
@@ -63,24 +65,29 @@ impl InputState {
 
     /// Returns whether the frame is late or has never come. That of a live output never is.
     pub const fn is_missing(&self) -> bool {
-        self.history.is_missing() && !self.is_unchecked
+        self.history.is_missing() && !self.is_new
     }
 
     /// Returns whether a frame has arrived since the last check.
     pub fn has_news(&self, mailbox: &InputMailbox) -> bool {
-        self.is_unchecked || mailbox.writes() != self.taken
+        self.is_new || mailbox.writes() != self.taken
     }
 
-    /// Returns what the product has done with the input while it was missing.
-    pub const fn missing_use(&self) -> MissingInputUse {
-        self.missing_use.get()
+    /// Returns whether the product has read the data of this missing input without asking.
+    pub const fn is_read_unchecked(&self) -> bool {
+        matches!(self.reading.get(), Reading::Unchecked)
     }
 
-    /// Notes a use by the product, if the input is required and missing.
-    pub fn note_use(&self, input: &Input, add: impl FnOnce(MissingInputUse) -> MissingInputUse) {
-        if input.kind == InputKind::Required && self.is_missing() {
-            self.missing_use.update(add);
+    /// Notes that the product has read the data.
+    pub fn note_read(&self) {
+        if self.is_missing() && self.reading.get() == Reading::None {
+            self.reading.set(Reading::Unchecked);
         }
+    }
+
+    /// Notes that the product has asked whether the input is missing.
+    pub fn note_question(&self) {
+        self.reading.set(Reading::Checked);
     }
 }
 
@@ -117,7 +124,8 @@ impl InputSlot<'_> {
         self.state.count = self.state.count.saturating_add(count);
         self.state.taken = writes;
         self.state.id = id;
-        self.state.is_unchecked = true;
+        self.state.is_new = true;
+        *self.state.reading.get_mut() = Reading::None;
     }
 
     fn check(&mut self, checks: &mut Checks) {
@@ -127,7 +135,7 @@ impl InputSlot<'_> {
         if is_command {
             checks.command_input = Some(input.address);
         }
-        if take(&mut state.is_unchecked) {
+        if take(&mut state.is_new) {
             state.history.hear(checks.previous);
             checks.note_contact(input.address.bus);
         }
@@ -137,8 +145,9 @@ impl InputSlot<'_> {
         }
         let timeout = input.kind.has_timeout().then_some(input.timeout);
         let end = state.history.deadline(checks.now, timeout, checks.stall, checks.settings.election_timeout);
-        checks.check_input(input, end, state.history.mistake(checks.now, input, mailbox.last_size()));
         let age = state.history.age(checks.now);
+        let kind = if age.is_none() && checks.awaits_first_frame(input) { InputKind::Required } else { input.kind };
+        checks.check_input(input.address, kind, end, state.history.mistake(checks.now, input, mailbox.last_size()));
         state.has_frame = age.is_some();
         state.age = age.unwrap_or_default();
         if input.kind == InputKind::Live {
@@ -172,12 +181,8 @@ pub(in crate::controller) fn begin_control<'a>(binding: &mut impl Binding<'a>) {
 
 /// Clears what counts from one call of `control` to the next.
 pub(in crate::controller) fn end_control<'a>(binding: &mut impl Binding<'a>) {
-    // A product may keep the data of a missing input for a later cycle, as in a filter.
-    let right = binding.with_node(|node, state| state.submit_right(node.raft().role()));
     binding.for_each_input(&mut |_, slot| {
         slot.state.count = 0;
-        if right == Some(SubmitRight::Full) {
-            slot.state.missing_use.take();
-        }
+        slot.state.reading.update(|reading| if reading == Reading::Checked { Reading::None } else { reading });
     });
 }

@@ -10,10 +10,12 @@ use crate::status::Health;
 
 /// The first identifier of each kind, from 16 below that of the health frames. A board adds its id.
 const ANNOUNCEMENT: u32 = 0;
+const SILENT_DEVICES: u32 = 8;
 const HEALTH: u32 = 16;
 const REASON: u32 = 24;
 
 const REASON_VERSION: u8 = 1;
+const SILENT_DEVICES_VERSION: u8 = 1;
 
 /// A maintenance frame.
 #[derive(Clone, Copy, Debug)]
@@ -24,6 +26,8 @@ pub enum MaintenanceFrame {
     Health(Health),
     /// A board, and why it cannot become active.
     Reason(NodeId, BoardReason),
+    /// A leader, and the number of monitored inputs that it misses.
+    SilentDevices(NodeId, u8),
 }
 
 /// Why a board cannot become active.
@@ -119,6 +123,9 @@ impl MaintenanceFrame {
         if let (Some(board), &[REASON_VERSION, kind, bus, detail, a, b, c, d]) = (sender(health_id, REASON, id), data) {
             return Some(Self::Reason(board, BoardReason::new(kind, bus, detail, u32::from_le_bytes([a, b, c, d]))));
         }
+        if let Some((board, count)) = Self::decode_silent_devices(health_id, id, data) {
+            return Some(Self::SilentDevices(board, count));
+        }
         Self::decode_announcement(health_id, id, data).map(|(board, machine)| Self::Announcement(board, machine))
     }
 
@@ -127,9 +134,20 @@ impl MaintenanceFrame {
         sender(health_id, REASON, id).is_some()
     }
 
-    /// Decodes only an announcement. A board needs the content of no other frame.
+    /// Decodes only an announcement.
     pub(super) fn decode_announcement(health_id: u32, id: u32, data: &[u8]) -> Option<(NodeId, u32)> {
         Some((sender(health_id, ANNOUNCEMENT, id)?, u32::from_le_bytes(data.try_into().ok()?)))
+    }
+
+    /// Decodes only a leader's number of missing monitored inputs.
+    pub(super) fn decode_silent_devices(health_id: u32, id: u32, data: &[u8]) -> Option<(NodeId, u8)> {
+        let &[SILENT_DEVICES_VERSION, count] = data else { return None };
+        Some((sender(health_id, SILENT_DEVICES, id)?, count))
+    }
+
+    /// Returns the identifier and the data of that number.
+    pub const fn encode_silent_devices(health_id: u32, board: NodeId, count: u8) -> (u32, [u8; 2]) {
+        (identifier(health_id, SILENT_DEVICES, board.get()), [SILENT_DEVICES_VERSION, count])
     }
 
     /// Returns the identifier and the data of an announcement.

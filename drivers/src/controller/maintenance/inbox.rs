@@ -1,7 +1,7 @@
 //! The maintenance frames that a board has received since its last cycle.
 
 use core::sync::atomic::Ordering::{Acquire, Relaxed, Release};
-use core::sync::atomic::{AtomicBool, AtomicU32};
+use core::sync::atomic::{AtomicBool, AtomicU16, AtomicU32};
 
 use super::BOARDS;
 use super::frames::MaintenanceFrame;
@@ -16,6 +16,8 @@ pub struct MaintenanceInbox {
     announced: [AtomicU32; BOARDS],
     is_new: [AtomicBool; BOARDS],
     has_reason: AtomicBool,
+    /// A leader's id, and the number of monitored inputs that it misses.
+    silent_devices: AtomicU16,
 }
 
 impl MaintenanceInbox {
@@ -30,6 +32,8 @@ impl MaintenanceInbox {
         {
             announced.store(machine, Relaxed);
             is_new.store(true, Release);
+        } else if let Some((board, count)) = MaintenanceFrame::decode_silent_devices(health_id, id, data) {
+            self.silent_devices.store(u16::from_le_bytes([board.get(), count]), Relaxed);
         } else if MaintenanceFrame::is_reason(health_id, id) {
             self.has_reason.store(true, Release);
         }
@@ -39,6 +43,14 @@ impl MaintenanceInbox {
     pub(super) fn take_announcement(&self, board: usize) -> Option<u32> {
         let (announced, is_new) = self.announced.get(board).zip(self.is_new.get(board))?;
         take(is_new).then(|| announced.load(Relaxed))
+    }
+
+    /// Returns the id of a leader that has reported missing inputs since the last call, and their
+    /// number.
+    pub(super) fn take_silent_devices(&self) -> Option<[u8; 2]> {
+        let report = Some(self.silent_devices.load(Relaxed)).filter(|&report| report != 0)?;
+        self.silent_devices.store(0, Relaxed);
+        Some(report.to_le_bytes())
     }
 
     /// Returns whether a reason frame has arrived since the last call.

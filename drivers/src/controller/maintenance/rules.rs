@@ -7,7 +7,7 @@ use super::buttons::{BEGIN, Buttons, ERASE};
 use super::inbox::MaintenanceInbox;
 
 /// A board announces itself once a second, and counts as absent after this time.
-const SILENCE: Duration = Duration::from_millis(2500);
+pub(super) const SILENCE: Duration = Duration::from_millis(2500);
 /// A blank board joins a machine when it has heard no other one for this time.
 const LISTENING: Duration = Duration::from_millis(3000);
 /// A repair needs this long without a leader.

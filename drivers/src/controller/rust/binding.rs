@@ -16,7 +16,7 @@ use crate::parts::controller::{
     OutgoingFrame, OutputSlot, Pin, PinState, QueuedFrame, forward_commands, report_failure, report_oversized_command,
 };
 use crate::plain::PlainNode;
-use crate::transport::can::NotSent;
+use crate::transport::can::{CanPort, NotSent};
 use crate::typed::{Error, Replica, TypedState};
 use crate::{OutputLease, UpdateError};
 
@@ -88,6 +88,10 @@ where
             Some(Err(NotSent::Expired)) => ErrorCode::EXPIRED,
             None => ErrorCode::BUS,
         }
+    }
+
+    fn withdrawals(&mut self, bus: u8) -> Option<u32> {
+        self.controller.hardware.borrow_mut().bus(bus)?.port.withdrawals()
     }
 
     fn drive_until(&mut self, pin: u8, end: Instant) {
@@ -238,7 +242,6 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
             status: node.status(),
             holds_lease: self.shared.is_active(node.output_lease(), now),
             lease_end: node.output_lease().end(),
-            submit_right: self.shared.submit_right(node.raft().role()),
             #[cfg(feature = "time")]
             deadline: self.replica.next_deadline().and_then(|it| self.timers.end_of(it)).unwrap_or_default(),
             #[cfg(feature = "time")]
@@ -257,13 +260,17 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
             submit: &mut |command, within| {
                 self.replica.submit_within(node, command, within).inspect(|_| has_submitted = true)
             },
-            send: &mut |frame, end| self.hardware.borrow_mut().send_until(frame, end).map(|sent| sent.is_ok()),
+            send: &mut |frame, end| {
+                self.shared.withdrawals.note_end(end);
+                self.hardware.borrow_mut().send_until(frame, end).map(|sent| sent.is_ok())
+            },
             pins: self.settings.pins,
             pin_states: self.pins,
             lacks_release: self.settings.lacks_release(),
             failure: Cell::new(None),
         };
         control(&mut cycle);
+        cycle.has_read_missing_input();
         self.failure = cycle.failure.get();
         has_submitted
     }

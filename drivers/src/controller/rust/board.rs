@@ -15,6 +15,7 @@ pub trait Board {
     type Flash: Medium;
 
     /// The CAN driver, usually a reference to a [`SharedPort`](crate::transport::can::SharedPort).
+    /// Any other one should count its [`withdrawals`](CanPort::withdrawals).
     type Port: CanPort;
 
     /// A hardware counter that never stops, inside an [`OnBoard`](crate::clock::OnBoard).

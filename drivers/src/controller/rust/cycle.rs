@@ -13,8 +13,7 @@ use super::{CLASSIC_DATA, EXTENDED, Input, Output, Pin, Reason};
 #[cfg(feature = "time")]
 use crate::parts::controller::Timers;
 use crate::parts::controller::{
-    CycleSettings, FrameAddress, InputMailbox, InputState, MissingInputUse, OutgoingFrame, OutputSlot, OutputState,
-    PinState, SubmitRight,
+    CycleSettings, FrameAddress, InputMailbox, InputState, OutgoingFrame, OutputSlot, OutputState, PinState,
 };
 use crate::plain::Request;
 use crate::typed::{Error, Replica, TypedState};
@@ -36,7 +35,6 @@ pub struct Cycle<'c, S: TypedState> {
     pub(super) status: Status,
     pub(super) holds_lease: bool,
     pub(super) lease_end: Instant,
-    pub(super) submit_right: SubmitRight,
     #[cfg(feature = "time")]
     pub(super) deadline: Instant,
     #[cfg(feature = "time")]
@@ -129,11 +127,15 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         data
     }
 
-    /// Returns the data of an input's last frame, with the input's size. It is all zeros before the
-    /// first frame.
+    /// Returns the data of an input's last frame, with the input's size.
+    ///
+    /// **A missing input has zeros or old data.** If you read that without asking
+    /// [`is_missing`](Self::is_missing) or [`age`](Self::age) in the same cycle, the input acts as
+    /// a required one: the board is unhealthy and submits nothing, until a frame arrives or you
+    /// ask. Ask before you call `submit` or `send_once`.
     pub fn bytes(&self, input: Input) -> &'c [u8] {
         if let Some(state) = self.input_state(input) {
-            state.note_use(&input, |used| MissingInputUse { has_read: true, ..used });
+            state.note_read();
         }
         match self.row(input) {
             Some(row) => self.input_data.row(row, input.size),
@@ -150,7 +152,7 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// Returns the age of an input's last frame, overestimated by up to one cycle.
     pub fn age(&self, input: Input) -> Option<Duration> {
         let state = self.input_state(input)?;
-        state.note_use(&input, |used| MissingInputUse { has_asked: true, ..used });
+        state.note_question();
         state.age()
     }
 
@@ -190,17 +192,22 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     pub fn send_once(&mut self, output: Output, data: &[u8]) -> bool {
         let frame = OutgoingFrame { address: output.address, is_fd: false, data };
         self.output_row(output, data.len(), !output.is_repeated()).is_some()
+            && !self.has_read_missing_input()
             && self.is_active()
             && (self.send)(&frame, self.lease_end) == Some(true)
     }
 
-    /// Keeps a pin on, as far as its [minimum off time](Pin::with_min_off) allows.
+    /// Keeps a pin on, as far as its [minimum off time](Pin::with_min_off) allows. In each cycle,
+    /// the last call of this method or of [`drive_until`](Self::drive_until) for a pin wins.
     pub fn drive(&mut self, pin: Pin) {
         self.drive_until(pin, Instant(u64::MAX));
     }
 
     /// Keeps a pin on, so that its load is off at `end`: a hardware timer switches the pin off
     /// [the release time](Pin::with_release) earlier.
+    ///
+    /// **The last call for a pin wins**, also with an earlier `end`. So if several conditions can
+    /// switch it on, pass the latest of their ends.
     pub fn drive_until(&mut self, pin: Pin, end: Instant) {
         if let Some(row) = self.pin_row(pin) {
             self.request_pin(row, end);
@@ -232,10 +239,8 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// Returns whether it was submitted. You can call it in each cycle while the state is not what
     /// you want.
     ///
-    /// A standby that misses a required input must have no effect on the output. So once your
-    /// function has used that input there, its commands expire at once. A leader can still record
-    /// the fault. But if it has been elected without the input, it must not read the stale data
-    /// without asking [`is_missing`](Self::is_missing) for that input.
+    /// The command expires at once if your function has [read a missing input](Self::bytes) without
+    /// asking for it.
     ///
     /// The command expires unless a leader accepts it within an election timeout, or 200 ms if that
     /// is longer. **A failover can outlast that**, so keep submitting until the state shows the
@@ -253,7 +258,7 @@ impl<'c, S: TypedState> Cycle<'c, S> {
 
     /// Like [`submit`](Self::submit), with a custom expiry time.
     pub fn submit_within(&mut self, command: S::Command, time: Duration) -> bool {
-        let may_submit = self.input_states.iter().all(|state| self.submit_right.allows(state.missing_use()));
+        let may_submit = !self.has_read_missing_input();
         let submit = || if may_submit { (self.submit)(&command, time) } else { Err(Error::Refused(Refused::Expired)) };
         self.submissions.submit(&command, submit)
     }
@@ -266,12 +271,13 @@ impl<'c, S: TypedState> Cycle<'c, S> {
 
     /// Sends a frame of up to 8 bytes, or 64 on a CAN FD bus, from any board, even an unhealthy
     /// one. Returns whether the CAN controller accepted it. If it is still queued after `within`,
-    /// all queued frames are withdrawn, so allow for a busy bus.
+    /// all queued frames are withdrawn, so allow for a busy bus. The outputs are then sent again.
     ///
     /// The frame ignores the lease, so for an actuator use [`send_once`](Self::send_once). For 29
     /// bits, an identifier up to 0x7FF needs [`EXTENDED`].
     ///
-    /// Give each board its own identifier. This sends a status twice a second:
+    /// Give each board its own identifier. It must not match an input or a command input, which the
+    /// other boards would take for a device's frame. This sends a status twice a second:
     ///
     /// ```
     /// # use quoring::{Duration, Instant, controller::Cycle, typed::TypedState};
@@ -301,11 +307,19 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         &self.status
     }
 
+    /// Returns whether the product has read a missing input without asking, and then fails the
+    /// cycle. A later question does not undo that, because a STOP may have been refused.
+    pub(super) fn has_read_missing_input(&self) -> bool {
+        let unchecked = self.inputs.iter().zip(self.input_states).find(|(_, state)| state.is_read_unchecked());
+        unchecked.inspect(|((input, _), _)| self.fail(Reason::UncheckedInput(input.address.id))).is_some()
+    }
+
     fn send_to(&mut self, address: FrameAddress, data: &[u8], within: Duration) -> bool {
         // The number of an extended output must not go out as a standard frame either.
         let is_output =
             |it: &Output| it.address == address || it.address == FrameAddress { is_extended: true, ..address };
-        let is_free = !self.settings.reserved.contains(address) && !self.outputs.iter().any(is_output);
+        let is_received = self.inputs.iter().any(|(input, _)| input.accepts(address));
+        let is_free = !is_received && !self.settings.reserved.contains(address) && !self.outputs.iter().any(is_output);
         let end = self.now + within + self.settings.margin;
         let sent = is_free.then(|| (self.send)(&OutgoingFrame { address, is_fd: false, data }, end)).flatten();
         if sent.is_none() {

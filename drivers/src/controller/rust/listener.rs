@@ -2,7 +2,7 @@
 
 use core::sync::atomic::AtomicU8;
 
-use super::Input;
+use super::{Input, Output};
 use crate::parts::controller::{
     CommandQueue, FrameAddress, InputMailbox, InputReceiver, MaintenanceInbox, ReceivedFrame,
 };
@@ -15,6 +15,7 @@ pub(super) struct Listener<'a> {
     /// The command inputs come last, from `first_command` on.
     pub(super) inputs: &'a [(Input, InputMailbox)],
     pub(super) first_command: usize,
+    pub(super) outputs: &'static [Output],
     /// The data in the mailboxes, with `width` bytes for each.
     pub(super) bytes: &'a [AtomicU8],
     pub(super) width: usize,
@@ -26,7 +27,9 @@ pub(super) struct Listener<'a> {
 impl Listener<'_> {
     pub(super) fn hear(&self, bus: u8, frame: &CanFrame) {
         let (id, is_extended) = raw_id(frame.id());
-        let frame = ReceivedFrame { address: FrameAddress { id, is_extended, bus }, data: frame.data() };
+        let address = FrameAddress { id, is_extended, bus };
+        let is_output = &|| self.outputs.iter().any(|output| output.address == address);
+        let frame = ReceivedFrame { address, data: frame.data(), is_output };
         for (row, receiver) in self.receivers().enumerate() {
             match row.checked_sub(self.first_command) {
                 Some(number) => self.queue.hear(number, &receiver, &frame),

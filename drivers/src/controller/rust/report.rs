@@ -36,8 +36,8 @@ pub enum Reason {
     Unlisted(u32),
     /// The product sets the output with this identifier to data of the wrong size.
     OutputSize(u32),
-    /// The product sends a frame that its bus cannot carry, or whose identifier is reserved or an
-    /// output's.
+    /// The product sends a frame that its bus cannot carry, or whose identifier is reserved, or that
+    /// of an output or an input.
     InvalidFrame(u32),
     /// It is blank, and waits for the id of its machine.
     NoMachineId,
@@ -70,6 +70,8 @@ pub enum Reason {
     OversizedCommand(usize),
     /// The product drives the default pin, but the settings have no release time.
     NoRelease,
+    /// The input with this identifier is missing, and the product has read it without asking.
+    UncheckedInput(u32),
 }
 
 /// A misconfiguration or fault that does not stop a board. A `u32` is the identifier of a frame.
@@ -94,6 +96,8 @@ pub enum Warning {
     State(UpdateError),
     /// The log has been getting this many entries per minute, which soon wears out its flash.
     CommandRate(u32),
+    /// An output has been overdue for an election timeout, because the CAN controller is full.
+    LateOutput(u32),
 }
 
 impl Reason {
@@ -120,6 +124,7 @@ impl Warning {
             WarningKind::SILENT_DEVICE => Self::SilentDevice(id),
             WarningKind::NO_SIZE => Self::NoSize(id),
             WarningKind::COMMAND_RATE => Self::CommandRate(value),
+            WarningKind::LATE_OUTPUT => Self::LateOutput(id),
             _ => return None,
         })
     }
@@ -150,6 +155,11 @@ impl fmt::Display for Reason {
                 "the input {id:#x} is missing: check that device and its cable; if it answers only when commanded, \
                  use `Input::monitored`, and if its identifier varies, `Input::with_mask`"
             ),
+            Self::UncheckedInput(id) => write!(
+                f,
+                "the input {id:#x} is missing, but the product reads it: check that device, and ask `is_missing` \
+                 first if the outputs may run without it"
+            ),
             Self::OwnCheck => f.write_str("a check of the product has failed on this board"),
             Self::Unlisted(id) => {
                 write!(f, "the product uses the frame {id:#x}: add it to `with_inputs` or `with_outputs`")
@@ -158,7 +168,8 @@ impl fmt::Display for Reason {
             Self::InvalidFrame(id) => write!(
                 f,
                 "`send` has refused the frame {id:#x}: it needs a bus of the settings, at most 8 bytes or 64 with CAN \
-                 FD, and an identifier that is neither reserved nor that of an output; remote frames are not supported"
+                 FD, and an identifier that is not reserved, and matches no output, input or command input; remote \
+                 frames are not supported"
             ),
             Self::UnlistedPin(number) => write!(f, "the product uses pin {number}: add it to `with_pins`"),
             Self::NoRelease => SetupError::NoRelease(0).fmt(f),
@@ -221,6 +232,9 @@ impl fmt::Display for Warning {
                 write!(f, "the monitored input {id:#x} is missing: check that device and its cable")
             }
             Self::NoSize(id) => write!(f, "the data of the frame {id:#x} is ignored, because its size is 0"),
+            Self::LateOutput(id) => {
+                write!(f, "the output {id:#x} is late: send fewer frames, or lower the load of its bus")
+            }
             Self::State(error) => error.fmt(f),
             Self::CommandRate(rate) => write!(
                 f,

@@ -106,6 +106,7 @@ impl<'a, S: TypedState + Default, B: Board, const BYTES: usize, const FRAME: usi
         let listener = &*memory.listener.fill(Listener {
             inputs: inputs.get(..used).unwrap_or_default(),
             first_command: used - settings.commands.len(),
+            outputs: settings.outputs,
             bytes: data.mailboxes,
             width,
             queue: CommandQueue::new(memory.queue.fill(QueueCounters::default()), data.queue, QUEUE, width),

@@ -261,7 +261,8 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     }
 
     /// Sets the bus load from the product's frames and other devices, in percent, up to 75. The
-    /// default is 50. A lower load shortens the [failover time](crate::guide::failover).
+    /// default is 50. A lower load shortens the [failover time](crate::guide::failover). The
+    /// settings are refused if the periodic outputs alone exceed it.
     #[must_use]
     pub const fn with_bus_load(self, bus_load: u8) -> Self {
         Self { bus_load, ..self }
@@ -398,6 +399,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
             margin: board.margin(),
             port_margin: Duration::ZERO,
             has_wear: board.flash().geometry().erased.is_some(),
+            has_untraced_reads: false,
             reserved: self.reserved(),
         }
     }

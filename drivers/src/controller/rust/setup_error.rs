@@ -84,6 +84,10 @@ pub enum SetupError {
     NoStopCommand,
     /// The pin with this number has no release time.
     NoRelease(u8),
+    /// An input or command input has this identifier, and so has an output.
+    OwnFrame(u32),
+    /// The periodic outputs, up to the one with this identifier, exceed the declared bus load.
+    OutputLoad(u32),
 }
 
 impl fmt::Display for SetupError {
@@ -104,6 +108,15 @@ impl fmt::Display for SetupError {
             Self::Duplicate(id) => write!(f, "the settings list the frame {id:#x} twice: remove one, or use `with_page` for a multiplexed input"),
             Self::Period(id) => write!(f, "the output {id:#x} needs a period above 0"),
             Self::Timeout(id) => write!(f, "the input {id:#x} needs a timeout: give it three periods of its frame"),
+            Self::OwnFrame(id) => write!(
+                f,
+                "the frame {id:#x} is both an input and an output, so the boards would take each other for the device: \
+                 change one identifier, or read the output with `Output::live`"
+            ),
+            Self::OutputLoad(id) => write!(
+                f,
+                "the outputs up to {id:#x} exceed the bus load: raise `with_bus_load`, their periods or the bit rate"
+            ),
             Self::Pin(number) => write!(
                 f,
                 "pin {number} is listed twice, or the board lacks it: add it to `outputs` of `stm32_board!`, or \

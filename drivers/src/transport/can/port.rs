@@ -55,6 +55,15 @@ pub trait CanPort {
         0
     }
 
+    /// Returns how often it has withdrawn its waiting frames, as a [`SharedPort`](super::SharedPort)
+    /// does. The counter wraps. A controller then sends its outputs again.
+    ///
+    /// With `None`, it does so whenever a frame may have expired. If the product sends frames with
+    /// a short expiry, slow outputs then go out up to twice in each election timeout.
+    fn withdrawals(&self) -> Option<u32> {
+        None
+    }
+
     /// Returns the bit rate with which it sends the data of CAN FD, if it knows it. That replaces
     /// the one of [`CanConfig::with_data_bit_rate`](super::CanConfig::with_data_bit_rate).
     fn data_bit_rate(&self) -> Option<u32> {

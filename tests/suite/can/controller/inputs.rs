@@ -23,6 +23,7 @@ fn watching<const N: usize>(inputs: &'static [Input; N]) -> (Machine<Pump>, &'st
         Box::new(move |cycle| {
             cycle.drive_pin();
             for (input, seen) in inputs.iter().zip(seen).filter(|_| board == 0) {
+                _ = cycle.is_missing(*input);
                 seen.set((cycle.id(*input), cycle.data(*input), seen.get().2 + cycle.count(*input)));
             }
         })

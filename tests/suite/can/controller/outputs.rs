@@ -102,7 +102,10 @@ fn a_live_value_starts_again_after_a_blackout() {
 
 #[test]
 fn a_change_is_sent_at_once_and_the_newest_of_several_after_the_minimum_interval() {
-    let machine = commissioned_with(&[DISPLAY], 1, |cycle| cycle.set(DISPLAY, &cycle.data(DRIVE)[..1]));
+    let machine = commissioned_with(&[DISPLAY], 1, |cycle| {
+        _ = cycle.is_missing(DRIVE);
+        cycle.set(DISPLAY, &cycle.data(DRIVE)[..1]);
+    });
     machine.silence_input(DRIVE);
     machine.run_for(seconds(2));
     let idle = machine.now();

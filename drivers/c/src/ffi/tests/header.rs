@@ -100,7 +100,7 @@ fn conditions_of_additions() -> Vec<String> {
     ];
     layout!(all, RawAdditions, quoring_additions_t: link_code, link, time_code, deadline = timer.deadline,
         on_deadline = timer.on_deadline, idle = hooks.idle, idle_context = hooks.context, witness_code, failed,
-        digest_interval, witness_id, known_version, held_version, halts_on_difference);
+        digest_interval, witness_id, known_version, held_version, halts_on_difference, free_bus);
     layout!(all, Addition<RawCan>, quoring_can_t: context = fields.context, first_id = fields.first_id,
         bit_rate = fields.bit_rate, data_bit_rate = fields.data_bit_rate, flags = fields.flags, share = fields.share,
         keeps_order = fields.keeps_order, is_polled = fields.is_polled, send = fields.functions.send,
@@ -135,7 +135,7 @@ fn conditions_of_controller() -> Vec<String> {
         queue_code = parts, stop_command, stop_size, health_id, service_flags, data_bytes, omits_service, omits_stop,
         is_open, inbox, service = maintenance);
     layout!(all, RawProgram, quoring_program_t: start, control, board, config, margin_us, port_margin_us, flash_timing,
-        tend_bus, node, reason, warning, pressed, memory);
+        tend_bus, withdrawals, node, reason, warning, pressed, memory);
     layout!(all, RawQueue, quoring_queue_t: rows, capacity, is_repeat, add_filter, add_exact_filter, on_overrun,
         counters, has_filters);
     layout!(all, RawInputSlot, quoring_input_slot_t: next, r#match = matching, kind, mailbox, state);

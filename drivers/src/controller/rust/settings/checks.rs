@@ -5,7 +5,7 @@ use quoring_core::Instant;
 use super::Settings;
 use crate::controller::rust::data_limit;
 use crate::controller::{Board, CommandInput, PINS, Pin, SetupError};
-use crate::parts::controller::{BOARDS, Declarations, FrameAddress, HIGHEST_BUS_LOAD, Mistake};
+use crate::parts::controller::{BOARDS, Declarations, FrameAddress, HIGHEST_BUS_LOAD, Mistake, check_output_load};
 use crate::typed::TypedState;
 
 impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, FRAME> {
@@ -30,6 +30,9 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
             outputs: &|row| self.outputs.get(row).copied(),
         };
         declarations.check().map_err(setup_error)?;
+        self.buses()
+            .try_for_each(|bus| check_output_load(self.outputs.iter().copied(), bus, self.bus_load))
+            .map_err(setup_error)?;
         require(self.stop_command.is_some(), SetupError::NoStopCommand)
     }
 
@@ -67,5 +70,7 @@ const fn setup_error(mistake: Mistake) -> SetupError {
         Mistake::Duplicate(frame) => SetupError::Duplicate(frame.id),
         Mistake::Period(frame) => SetupError::Period(frame.id),
         Mistake::Timeout(frame) => SetupError::Timeout(frame.id),
+        Mistake::OwnFrame(frame) => SetupError::OwnFrame(frame.id),
+        Mistake::Load(frame) => SetupError::OutputLoad(frame.id),
     }
 }

@@ -153,6 +153,15 @@ impl CanConfig {
         micros(NOMINAL_BITS + identifier, self.bit_rate) + micros(data, self.data_bit_rate)
     }
 
+    /// Returns the time of any frame on this bus. Its format may differ from the cluster's.
+    pub(crate) fn micros_of_other_frame(&self, len: usize, is_extended: bool, is_fd: bool) -> u32 {
+        if is_fd {
+            return Self { is_extended, ..*self }.micros_of_frame(len);
+        }
+        let identifier = if is_extended { EXTENDED_BITS } else { 0 };
+        micros(FRAME_BITS + identifier - BYTE_BITS * 8usize.saturating_sub(len) as u32, self.bit_rate)
+    }
+
     /// Returns the identifier for frames of a node.
     pub(crate) fn id(&self, priority: Priority, sender: u8) -> Option<Id> {
         id(self.first | u32::from(priority as u8 * NODES + sender), self.is_extended)

@@ -83,6 +83,7 @@ struct PortState<P> {
     port: P,
     /// The earliest end of the program's frames since the port was last seen without any.
     end: Option<Instant>,
+    withdrawals: u32,
 }
 
 impl<P: Withdraw> PortState<P> {
@@ -99,7 +100,13 @@ impl<M: RawMutex, P: CanPort + Withdraw, C: Clock> SharedPort<M, P, C> {
         let longest_frame = bus.micros_of_frame(if bus.is_fd() { 64 } else { 8 });
         // Stuff bits make a frame longer than the estimate.
         let margin = Duration(latency.0.saturating_add(2 * u64::from(longest_frame)));
-        Self { controller: Mutex::new(PortState { port, end: None }), clock, bus, margin, listener: |_| {} }
+        Self {
+            controller: Mutex::new(PortState { port, end: None, withdrawals: 0 }),
+            clock,
+            bus,
+            margin,
+            listener: |_| {},
+        }
     }
 
     /// Passes the frames of other devices to `listener`, as far as the controller's filters accept
@@ -142,6 +149,7 @@ impl<M: RawMutex, P: CanPort + Withdraw, C: Clock> SharedPort<M, P, C> {
             controller.forget_sent_frames();
             if controller.end.take_if(|end| self.is_due(*end)).is_some() {
                 controller.port.withdraw();
+                controller.withdrawals = controller.withdrawals.wrapping_add(1);
             }
         });
     }
@@ -191,6 +199,10 @@ impl<M: RawMutex, P: CanPort + Withdraw, C> CanPort for &SharedPort<M, P, C> {
 
     fn failed_writes(&self) -> u32 {
         self.with(|controller| controller.port.failed_writes())
+    }
+
+    fn withdrawals(&self) -> Option<u32> {
+        Some(self.with(|controller| controller.withdrawals))
     }
 
     fn data_bit_rate(&self) -> Option<u32> {

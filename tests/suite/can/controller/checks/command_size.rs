@@ -63,7 +63,7 @@ fn a_machine_refuses_a_command_type_that_can_exceed_its_settings() {
 
 /// Submits a command of the size that the input names, only once on each board.
 fn heat(cycle: &mut Cycle<'_, Heater<Unbounded>>, has_tried: &mut bool, limit: usize) {
-    let size = usize::from(cycle.data(TRIP_SIZE)[0]);
+    let size = if cycle.is_missing(TRIP_SIZE) { 0 } else { usize::from(cycle.data(TRIP_SIZE)[0]) };
     if size > 0 && !std::mem::replace(has_tried, true) {
         assert_eq!(cycle.submit(vec![0; size - 1]), size <= limit);
     }
