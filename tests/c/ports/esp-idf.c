@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "../common/quoring_port.h"
 #include "bench.h"
 #include "driver/twai.h"
 #include "esp_mac.h"

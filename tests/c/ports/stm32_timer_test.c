@@ -1,6 +1,7 @@
 /* Tests what the port for STM32 does by its timer: the clock, the output, and the withdrawal. */
 #include <assert.h>
 
+#include "../common/quoring_port.h"
 #include "stm32_test.h"
 
 enum { TICK_US = FAMILY == F1 ? 100 : 1, LEASE_US = 50 * MS, ERASE_US = 2 * LEASE_US, STALL_US = 40 * MS, FRAME_US = 320 };

@@ -19,6 +19,7 @@
 #include <zephyr/storage/flash_map.h>
 #include <zephyr/sys/printk.h>
 
+#include "../common/quoring_port.h"
 #include "bench.h"
 #include "quoring_zephyr.h"
 

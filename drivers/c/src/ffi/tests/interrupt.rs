@@ -115,7 +115,7 @@ fn list_slots() {
     let tables = binding().tables().unwrap();
     // SAFETY: no other thread runs yet.
     unsafe {
-        tables.inputs.0.set(declare((&raw mut FIRMWARE.sensor).cast(), SENSOR, 0));
+        tables.inputs.0.set(declare((&raw mut FIRMWARE.sensor).cast(), SENSOR, 100_000));
         tables.outputs.0.set(declare((&raw mut FIRMWARE.drive).cast(), 0x202, 50_000));
         tables.command_inputs.0.set(declare((&raw mut FIRMWARE.keypad).cast(), KEYPAD, 0));
         FIRMWARE.keypad.1.kind = Cell::new(COMMAND);
@@ -125,6 +125,7 @@ fn list_slots() {
     }
     tables.data_bytes.set(WIDTH as u8);
     tables.health_id.set(HEALTH);
+    tables.omits_stop.set(1);
     assert_eq!([quoring_binding_use_queue(binding()), quoring_binding_use_service(binding())], [Code::OK; 2]);
 }
 
