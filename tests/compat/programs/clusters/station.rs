@@ -257,8 +257,8 @@ mod stored {
     #[test]
     fn the_fingerprint_halts_firmware_whose_types_have_changed() {
         let (mut rack, _) = load("first");
-        start(&mut rack, 0, settings::<LaterStation<false>>());
-        start(&mut rack, 1, settings::<Mistaken>());
+        start(&mut rack, 0, settings::<LaterStation<false>>(&LaterCommand::Set(Mode::Off)));
+        start(&mut rack, 1, settings::<Mistaken>(&MistakenCommand::Set(Mode::Off)));
         rack.run(3000);
         for (board, halt) in [(0, "Halted(StateTypeChanged)"), (1, "Halted(CommandTypeChanged)")] {
             let report = rack.view(board).report.unwrap();
