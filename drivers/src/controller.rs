@@ -15,7 +15,7 @@
 //! | the product needs | use |
 //! |---|---|
 //! | several loads, or a minimum off time | [`Pin`] |
-//! | several deadlines | `Settings::with_timers`, with the feature `time` |
+//! | timed outputs | `Settings::with_timers`, with the feature `time` |
 //! | an integrator, an alive counter or a multiplexed output | [`Output::live`] |
 //! | a new value on the bus at once | [`Output::on_change`] |
 //! | a single frame, such as an NMT start | [`Output::once`] |

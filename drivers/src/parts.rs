@@ -34,6 +34,6 @@ pub mod controller {
     #[cfg(feature = "can")]
     pub use crate::controller::timeouts::{BoardTiming, DEFAULT_BUS_LOAD, HIGHEST_BUS_LOAD, check_output_load};
     #[cfg(feature = "time")]
-    pub use crate::controller::timers::{Timers, follow_deadline};
+    pub use crate::controller::timers::follow_deadline;
     pub use crate::controller::warning::{CycleWarning, WarningKind};
 }

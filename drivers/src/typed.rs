@@ -144,8 +144,6 @@ pub(crate) mod update_test;
 pub use self::error::Error;
 #[cfg(feature = "controller")]
 pub(crate) use self::fingerprint::TRAILER_LIMIT;
-#[cfg(all(feature = "controller", feature = "time"))]
-pub(crate) use self::meaning::for_each_u64;
 #[cfg(all(feature = "controller", feature = "testing"))]
 pub(crate) use self::meaning::hash as meaning_hash;
 #[cfg(feature = "versions")]

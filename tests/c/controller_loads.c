@@ -71,7 +71,7 @@ static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *
     }
     quoring_add_pin(&ram.compressor); /* a second call has no effect */
     if (mistake) mistake(config);
-    else quoring_add_time(config, &(quoring_time_t){{sizeof(quoring_time_t)}, first_end, remove_ends, false});
+    else quoring_add_time(config, &(quoring_time_t){{sizeof(quoring_time_t)}, first_end, remove_ends, true, NULL});
 }
 
 static void control(uint64_t now_us)
@@ -245,18 +245,6 @@ static void all_boards_know_the_time_that_a_deadline_has_left(void)
 
 /* ---- Mistakes -------------------------------------------------------------------------------- */
 
-static void the_unnamed_deadline_beside_timers_makes_a_board_unhealthy(void)
-{
-    char text[256];
-    uint8_t active = start(1);
-    quoring_local_deadline(quoring_rig_node(rig, active));
-    advance(2 * SECOND);
-    CHECK(quoring_rig_driver(rig) != active);
-    quoring_rig_node(rig, active);
-    quoring_controller_waits_for(text, sizeof text);
-    SAYS(text, "not call quoring_local_deadline()");
-}
-
 static void omit_time(quoring_config_t *config) { (void)config; }
 static void omit_drift(quoring_config_t *config) { config->lease_drift_ppm = 0; }
 
@@ -281,7 +269,6 @@ int main(void)
     }
     the_simulator_finds_a_split_brain_on_an_added_pin();
     all_boards_know_the_time_that_a_deadline_has_left();
-    the_unnamed_deadline_beside_timers_makes_a_board_unhealthy();
     a_mistake_is_named(omit_time, "quoring_add_time()");
     a_mistake_is_named(omit_drift, "a pin needs `lease_drift_ppm`");
     quoring_rig_free(rig);

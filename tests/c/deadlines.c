@@ -32,7 +32,7 @@ static void close_valve(void *context, uint64_t time_us)
     CLOSED_AT(context) = (uint32_t)time_us;
 }
 
-static const quoring_time_t TIME = {.option.size = sizeof TIME, .deadline = deadline, .on_deadline = close_valve};
+static const quoring_time_t TIME = {.option.size = sizeof TIME, .deadline = deadline, .on_deadline = close_valve, .local_deadline = deadline};
 
 /* Starts three boards, of which `count` have the addition, and opens the valve. */
 static board_t *start(const quoring_time_t *time, int count)
@@ -112,6 +112,7 @@ static void a_program_can_do_without_the_local_deadline(void)
 {
     quoring_time_t time = TIME;
     time.without_local_deadline = true;
+    time.local_deadline = NULL;
     board_t *leader = start(&time, 3);
     CHECK(quoring_local_deadline(leader->node) == 0);
     run(OPEN_US + 100 * MS);
@@ -125,18 +126,13 @@ static size_t begin_dose(void *context, const void *command, size_t size, uint8_
     return 0;
 }
 
-static void ask_for_local_deadline(board_t *board) { quoring_local_deadline(board->node); }
-
-/* Returns whether the standby that has not restarted takes over. `hook` is the program's cycle. */
-static bool takes_over_with_its_timer(uint64_t seed, void (*hook)(board_t *))
+/* Returns whether the standby that has not restarted takes over. */
+static bool takes_over_with_its_timer(uint64_t seed, const quoring_time_t *time)
 {
     new_world(seed, 3);
     CONFIGURE(app.apply, begin_dose);
     CONFIGURE(lease_drift_ppm, 200);
-    for (int id = 0; id < 3; id++) {
-        EXPECT(quoring_add_time(&world.boards[id].config, &TIME), QUORING_OK);
-        world.boards[id].hook = hook;
-    }
+    for (int id = 0; id < 3; id++) EXPECT(quoring_add_time(&world.boards[id].config, time), QUORING_OK);
     power_on_all();
     board_t *leader = await_leader(), *restarted = other_than(leader), *standby = other_than(restarted);
     run(SECOND);
@@ -145,17 +141,41 @@ static bool takes_over_with_its_timer(uint64_t seed, void (*hook)(board_t *))
     run(seed * 100 * MS);
     power_off(leader);
     run(5 * SECOND);
-    return quoring_may_drive(standby->node, clock_of(standby)) && quoring_local_deadline(standby->node) > clock_of(standby);
+    return quoring_may_drive(standby->node, clock_of(standby)) &&
+           (!time->local_deadline || quoring_local_deadline(standby->node) > clock_of(standby));
 }
 
 static void a_restarted_standby_comes_last_if_the_program_uses_the_local_deadline(void)
 {
+    const quoring_time_t unused = {{sizeof unused}, deadline, close_valve, true, NULL};
     int without_use = 0;
     for (uint64_t seed = 1; seed <= 30; seed++) {
-        CHECK(takes_over_with_its_timer(seed, ask_for_local_deadline));
-        without_use += takes_over_with_its_timer(seed, NULL);
+        CHECK(takes_over_with_its_timer(seed, &TIME));
+        without_use += takes_over_with_its_timer(seed, &unused);
     }
     CHECK(without_use < 30);
+}
+
+/* A second deadline, which comes a second before that of the valve. */
+static uint64_t horn_or_valve(void *context) { return OPEN_UNTIL(context) && !CLOSED_AT(context) ? OPEN_UNTIL(context) - SECOND : OPEN_UNTIL(context); }
+
+static void end_horn_or_valve(void *context, uint64_t time_us)
+{
+    if (CLOSED_AT(context)) OPEN_UNTIL(context) = 0;
+    CLOSED_AT(context) = (uint32_t)time_us;
+}
+
+static void the_end_of_another_deadline_opens_nothing_after_a_start(void)
+{
+    const quoring_time_t time = {{sizeof time}, horn_or_valve, end_horn_or_valve, false, deadline};
+    board_t *board = start(&time, 3);
+    CHECK(quoring_local_deadline(board->node) > clock_of(board) + SECOND);
+    power_on_all();
+    for (int millis = 0; millis < 8000; millis++) {
+        run(MS);
+        for (int id = 0; id < 3; id++) CHECK(quoring_local_deadline(world.boards[id].node) == 0);
+    }
+    CHECK(CLOSED_AT(board) > 0 && OPEN_UNTIL(board) == 0);
 }
 
 static void wrong_calls_are_refused(void)
@@ -165,6 +185,11 @@ static void wrong_calls_are_refused(void)
     new_world(1, 3);
     EXPECT(quoring_add_time(&world.boards[0].config, &time), QUORING_E_CALLBACK);
     EXPECT(power_on(&world.boards[0]), QUORING_E_ADDITION);
+    time = TIME;
+    time.without_local_deadline = true;
+    EXPECT(quoring_add_time(&world.boards[0].config, &time), QUORING_E_CALLBACK);
+    time = (quoring_time_t){.option.size = sizeof time, .deadline = deadline, .on_deadline = close_valve};
+    EXPECT(quoring_add_time(&world.boards[0].config, &time), QUORING_E_CALLBACK);
     EXPECT(quoring_add_time(NULL, &TIME), QUORING_E_ARGUMENT);
     CHECK(quoring_entry(NULL)->time_us == 0);
     CHECK(quoring_local_deadline(NULL) == 0);
@@ -177,6 +202,7 @@ int main(void)
     an_old_command_opens_nothing_after_a_start();
     the_time_begins_with_the_last_update_and_then_refuses_the_old_firmware();
     a_deadline_that_stays_is_named();
+    the_end_of_another_deadline_opens_nothing_after_a_start();
     a_program_can_do_without_the_local_deadline();
     a_restarted_standby_comes_last_if_the_program_uses_the_local_deadline();
     wrong_calls_are_refused();

@@ -127,7 +127,7 @@ static int restore(void *context, size_t offset, const void *bytes, size_t size)
 
 static void add_additions(quoring_config_t *config, uint8_t firmware)
 {
-    quoring_time_t time = {.option.size = sizeof time, .deadline = deadline, .on_deadline = on_deadline};
+    quoring_time_t time = {.option.size = sizeof time, .deadline = deadline, .on_deadline = on_deadline, .local_deadline = deadline};
     quoring_versions_t versions = {.option.size = sizeof versions, .known = firmware};
     quoring_witness_option_t witness = {.option.size = sizeof witness, .id = 2};
     EXPECT(quoring_add_time(config, &time), QUORING_OK);

@@ -21,25 +21,23 @@ typedef struct {
      * deadline, or set a later one. Without a majority it is not called, so it is not a safety
      * function: an output also needs quoring_local_deadline(). */
     void (*on_deadline)(void *context, uint64_t time_us);
-    /* Set it if you do not use quoring_local_deadline(). That saves one read per heartbeat
-     * interval. */
+    /* With a `deadline`, set one of these two. `local_deadline` returns the field of the state that
+     * quoring_local_deadline() follows, never the earlier of two: each new value counts as just
+     * set. It costs one read per heartbeat interval. */
     bool without_local_deadline;
+    uint64_t (*local_deadline)(void *context);
 } quoring_time_t;
 
 /* Gives each entry a `time_us`: see quoring_entry(). Cluster time starts when all members are
  * running with this addition. From then on, firmware without it halts with QUORING_E_FIRMWARE. */
 int quoring_add_time(quoring_config_t *config, const quoring_time_t *time);
 
-/* Returns the deadline by this board's clock, as of the last poll. It is never late, and usually
- * early by up to a heartbeat interval. It is 0 if there is none, or if it was set before this node
- * had caught up after its start. For the one-shot timer of an output, take the earlier of this and
- * quoring_drive_end(). Do not call it from an interrupt.
+/* Returns `local_deadline` by this board's clock, as of the last poll. It is never late, and
+ * usually early by up to a heartbeat interval. It is 0 if there is none, or if it was set before
+ * this node had caught up after its start. Such a board yields the output to one whose timer runs.
  *
- * Call it in each cycle, also on a standby. From the first call on, a board that does not know its
- * local deadline yields the output to boards that do.
- *
- * **It suits only a state with one deadline.** Otherwise an old deadline that becomes the earliest
- * one restarts its output. The controller has a quoring_timer_t for each deadline. */
+ * For the one-shot timer of an output, take the earlier of this and quoring_drive_end(). Do not
+ * call it from an interrupt. For several timed outputs, the controller has quoring_timer_t. */
 uint64_t quoring_local_deadline(const quoring_t *node);
 
 /* Returns the cluster time at the board's time `now_us`; 0 until it has started, and in `apply`.

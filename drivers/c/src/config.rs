@@ -9,7 +9,8 @@ use crate::application::AfterPoll;
 use crate::arena::Arena;
 use crate::code::Code;
 use crate::ffi::{
-    CrcFunction, In, RawApp, RawCan, RawClock, RawFlash, RawHooks, RawLink, RawRs485, Stored, TimerFunctions,
+    CrcFunction, DeadlineFunction, In, RawApp, RawCan, RawClock, RawFlash, RawHooks, RawLink, RawRs485, Stored,
+    TimerFunctions,
 };
 use crate::link::AnyLink;
 
@@ -65,6 +66,7 @@ pub struct RawAdditions {
     pub link: AddedLink,
     pub time_code: Option<AfterPoll>,
     pub timer: TimerFunctions,
+    pub local_deadline: DeadlineFunction,
     pub hooks: RawHooks,
     pub witness_code: Option<Tune>,
     pub failed: u32,

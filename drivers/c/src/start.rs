@@ -114,6 +114,6 @@ fn new_application(config: &RawConfig) -> Application {
         after_poll: config.additions.time_code,
         entry: Cell::new(RawEntry::NONE),
         #[cfg(feature = "time")]
-        timer: crate::timer::Timer::new(config.additions.timer),
+        timer: crate::timer::Timer::new(config.additions.timer, config.additions.local_deadline),
     }
 }

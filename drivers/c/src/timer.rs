@@ -5,7 +5,7 @@ use core::cell::Cell;
 use quoring::Instant;
 use quoring::state::{LocalTimer, Timestamp};
 
-use crate::ffi::{RawApp, TimerFunctions};
+use crate::ffi::{DeadlineFunction, RawApp, TimerFunctions};
 
 /// `QUORING_NEVER`
 const NEVER: u64 = u64::MAX;
@@ -13,15 +13,14 @@ const NEVER: u64 = u64::MAX;
 /// What a node knows about the deadline.
 pub struct Timer {
     pub functions: TimerFunctions,
-    /// Whether the program has asked for the local deadline since its start.
-    pub is_local_used: Cell<bool>,
+    pub local_deadline: DeadlineFunction,
     pub local: Cell<LocalTimer>,
     pub local_end: Cell<Instant>,
 }
 
 impl Timer {
-    pub fn new(functions: TimerFunctions) -> Self {
-        Self { functions, is_local_used: Cell::new(false), local: Cell::default(), local_end: Cell::default() }
+    pub fn new(functions: TimerFunctions, local_deadline: DeadlineFunction) -> Self {
+        Self { functions, local_deadline, local: Cell::new(LocalTimer::for_one_field()), local_end: Cell::default() }
     }
 
     pub fn deadline(&self, app: &RawApp) -> Option<Timestamp> {

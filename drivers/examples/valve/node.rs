@@ -43,7 +43,7 @@ pub(crate) fn run(id: u8, ports: [u16; 3]) -> Result<Infallible, Box<dyn Error>>
     thread::spawn(move || block_on(node.run_local_timers()));
     thread::spawn(move || drive_output(&ends, clock));
     thread::spawn(move || operate(node));
-    let (mut valve, mut timer) = (Valve::default(), LocalTimer::default());
+    let (mut valve, mut timer) = (Valve::default(), LocalTimer::for_one_field());
     loop {
         match block_on(committed.update(&mut valve)) {
             Ok(()) => {}

@@ -31,7 +31,9 @@ macro_rules! with_result_codes {
 
             E_VERSION = -20 => c"set `size` and `option.size` to the sizes of their structures, and use the header that came with the library",
             E_MEMORY = -21 => c"the memory must be as large as quoring_memory() says",
-            E_CALLBACK = -22 => c"set `now_us`, `read`, `write`, `send`, `receive` and `apply`, `erase` or `overwrites`, and those of additions",
+            E_CALLBACK = -22 =>
+                c"set `now_us`, `read`, `write`, `send`, `receive` and `apply`, `erase` or `overwrites`, and those of additions, \
+                  such as `local_deadline` or `without_local_deadline`",
             E_STATE = -23 => c"in `app`, set either `state` and `state_size`, or `save` and `restore`",
             E_NODES = ErrorCode::NODES.0 =>
                 c"`nodes` must be 1 to 8, and `id` and `first_voters` below it; `first_voters` needs the option QUORING_MEMBERS",

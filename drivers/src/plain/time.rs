@@ -19,6 +19,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     }
 
     /// Returns the cluster time of the last applied entry.
+    #[cfg(all(feature = "controller", feature = "testing"))]
     pub(crate) const fn applied_time(&self) -> Timestamp {
         self.applier.time()
     }
@@ -36,17 +37,10 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     #[must_use]
     pub fn update_local_timer(&mut self, timer: &mut LocalTimer, deadline: Option<Timestamp>) -> Instant {
         let before = *timer;
-        let end = self.update_unreported_timer(timer, deadline);
+        self.front.timer_reads.get_or_insert(StartedRoutine::new(TimerReads::NEW));
+        let end = self.applier.update_local_timer(timer, deadline);
         self.front.step_core(|raft| timer.report_among_others(raft, &before));
         end
-    }
-
-    /// Updates a timer without an effect on which node becomes active. The C library keeps such a
-    /// timer until the program asks for it.
-    #[doc(hidden)]
-    pub fn update_unreported_timer(&mut self, timer: &mut LocalTimer, deadline: Option<Timestamp>) -> Instant {
-        self.front.timer_reads.get_or_insert(StartedRoutine::new(TimerReads::NEW));
-        self.applier.update_local_timer(timer, deadline)
     }
 
     /// Gives deadlines their index and version only from an entry that all members have agreed on,
@@ -60,11 +54,5 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     #[doc(hidden)]
     pub fn cluster_time(&self, now: Instant) -> Option<Timestamp> {
         self.raft().cluster_time(now)
-    }
-
-    /// Lets the C library's only timer influence which node becomes active.
-    #[doc(hidden)]
-    pub fn report_only_timer(&mut self, timer: &LocalTimer) {
-        self.front.step_core(|raft| timer.report(raft));
     }
 }

@@ -154,7 +154,12 @@ int main(int count, char **words)
     };
     quoring_can_t can = {.option.size = sizeof can, .first_id = 0x680, .bit_rate = 500000, .keeps_order = true,
                          .send = can_send, .receive = can_receive};
-    const quoring_time_t time = {.option.size = sizeof time, .deadline = deadline, .on_deadline = on_deadline};
+    const quoring_time_t time = {
+        .option.size = sizeof time, .deadline = deadline, .on_deadline = on_deadline,
+#if QUORING_VERSION >= 200
+        .without_local_deadline = true,
+#endif
+    };
     quoring_versions_t versions = {.option.size = sizeof versions, .known = 1};
     const quoring_digests_t digests = {.option.size = sizeof digests, .interval = 8};
     const quoring_witness_option_t third = {.option.size = sizeof third, .id = 2};

@@ -129,9 +129,12 @@ const fn derived(boards: u8, bus: CanConfig) -> Settings<Pump> {
     bare(boards, bus).with_inputs(&[FLOW, DRIVE]).with_outputs(&[SPEED]).with_commands(COMMANDS)
 }
 
-/// Returns settings with only the declarations that every product needs.
+/// Returns settings without frames.
 const fn bare(boards: u8, bus: CanConfig) -> Settings<Pump> {
-    Settings::new(boards, bus, HEALTH).with_stop_command(&Command::Stop).with_release(Duration::ZERO)
+    Settings::<Pump>::new(boards, bus, HEALTH)
+        .with_stop_command(&Command::Stop)
+        .with_release(Duration::ZERO)
+        .with_timers(&[|pump| pump.until])
 }
 
 const SETTINGS: Settings<Pump> = settings(3, BUS);

@@ -59,7 +59,7 @@ impl Machine {
             config.seed += seed * 7919;
         });
         let setup = setup.program(async move |board, mut committed| {
-            let (mut pumps, mut timers) = (Pumps::default(), [LocalTimer::default(); 2]);
+            let (mut pumps, mut timers) = (Pumps::default(), [LocalTimer::for_one_field(); 2]);
             board.spawn(board.run_local_timers());
             preferred.inspect(|&preferred| board.spawn(board.prefer_leader(preferred)));
             ends[board.number].take();
@@ -68,7 +68,7 @@ impl Machine {
             }
         });
         let setup = setup.plain_program(move |board| {
-            let (mut pumps, mut timers) = (Buffered::new(Pumps::default()), [LocalTimer::default(); 2]);
+            let (mut pumps, mut timers) = (Buffered::new(Pumps::default()), [LocalTimer::for_one_field(); 2]);
             board.main_loop().node().prefer_leader(preferred);
             Box::new(move || {
                 let next = board.main_loop().poll(&mut pumps)?;

@@ -183,7 +183,7 @@ fn start(snapshot_after: u32) -> (Nodes, &'static Valves) {
     let valves = shared::<Valves>();
     let setup = Setup::tuned(move |config| (config.time_stamps, config.snapshot_after) = (true, snapshot_after));
     let setup = setup.program(async move |board, mut committed| {
-        let (mut valve, mut timer, end) = (Valve::default(), LocalTimer::default(), &valves.ends[board.number]);
+        let (mut valve, mut timer, end) = (Valve::default(), LocalTimer::for_one_field(), &valves.ends[board.number]);
         board.spawn(board.run_local_timers());
         end.take();
         loop {
@@ -195,7 +195,7 @@ fn start(snapshot_after: u32) -> (Nodes, &'static Valves) {
     });
     let setup = setup.plain_program(move |board| {
         let (mut valve, mut timer, end) =
-            (Buffered::new(Valve::default()), LocalTimer::default(), &valves.ends[board.number]);
+            (Buffered::new(Valve::default()), LocalTimer::for_one_field(), &valves.ends[board.number]);
         end.take();
         Box::new(move || {
             let next = board.main_loop().poll(&mut valve)?;
@@ -441,7 +441,7 @@ fn a_local_timer_changes_only_with_its_deadline() {
     let ends = shared::<RefCell<Vec<Instant>>>();
     let setup = Setup::tuned(|config| config.time_stamps = true).nodes(1).program(async move |node, mut committed| {
         let deadline = Some(Timestamp(60_000_000));
-        let mut timer = LocalTimer::default();
+        let mut timer = LocalTimer::for_one_field();
         node.spawn(node.run_local_timers());
         loop {
             ends.borrow_mut().push(timer.update(&committed, deadline));

@@ -46,7 +46,10 @@ void battery_configure_cluster(quoring_config_t *config)
 
 void battery_configure_node(quoring_config_t *config)
 {
-    const quoring_time_t time = {.option.size = sizeof time, .deadline = deadline, .on_deadline = on_deadline};
+    const quoring_time_t time = {
+        .option.size = sizeof time, .deadline = deadline, .on_deadline = on_deadline,
+        .local_deadline = deadline, /* the state has only this one */
+    };
     quoring_add_time(config, &time);
     state_t *state = &battery.state;
     config->app = (quoring_app_t){.context = state, .apply = apply, .state = state, .state_size = sizeof *state};

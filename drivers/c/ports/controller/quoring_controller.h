@@ -156,13 +156,12 @@ typedef struct quoring_pin {
 
 void quoring_add_pin(quoring_pin_t *pin);
 
-/* One of several deadlines of the state, on this board's clock. Give each timed output a timer, and
- * do not call quoring_local_deadline(), which makes the board unhealthy until its next reset. The
+/* One of several deadlines of the state, on this board's clock. Give each timed output a timer. The
  * `deadline` of quoring_add_time() must still return the earliest one, so that `on_deadline` can
- * remove it. */
+ * remove it. Set `without_local_deadline` there. */
 typedef struct quoring_timer {
-    /* Gets the context of `app`, and returns the deadline in cluster time; QUORING_NEVER or 0 for
-     * none. */
+    /* Gets the context of `app`, and returns one field of the state, never the earlier of two: a
+     * deadline in cluster time, or QUORING_NEVER or 0 for none. */
     uint64_t (*deadline)(void *context);
 
     /* Updated before each call of `control`, for quoring_pin_drive(). It is never late, and usually

@@ -4,13 +4,13 @@ use core::sync::atomic::Ordering::Relaxed;
 
 use quoring::parts::Late;
 use quoring::parts::controller::{
-    Binding, ControllerState, ErrorCode, InputSlot, OutgoingFrame, OutputSlot, Pin, PinState, report_failure,
+    Binding, ControllerState, ErrorCode, InputSlot, OutgoingFrame, OutputSlot, Pin, PinState,
 };
 use quoring::status::Cause;
 use quoring::transport::redundant::Side;
 use quoring::{Instant, OutputLease};
 
-use super::{CBinding, commands, declarations, timers};
+use super::{CBinding, commands, declarations};
 use crate::code::Code;
 use crate::devices::{BoardClock, Store};
 use crate::ffi::{FD, RawCanFrame};
@@ -138,9 +138,6 @@ impl Binding<'static> for CBinding {
         self.raw().memory.has_request = false;
         let control = self.raw().control;
         control.run(now.0);
-        if timers::has_unlisted(self) {
-            report_failure(self);
-        }
         // The product writes to a structure, which leaves no trace. So each output counts as set.
         for raw in self.tables.outputs() {
             raw.update(|state, data| OutputSlot { output: declarations::output(&raw), state, data }.set(raw.data()));

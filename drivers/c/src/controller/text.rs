@@ -7,7 +7,7 @@ use quoring::parts::Late;
 use quoring::parts::controller::{Binding, BoardReason, CycleWarning, FrameAddress, Mistake, WarningKind};
 
 use super::setup::Refusal;
-use super::{BindingPointer, CBinding, timers};
+use super::{BindingPointer, CBinding};
 use crate::code::{Code, text};
 use crate::ffi::Out;
 use crate::waits::Sentence;
@@ -51,9 +51,6 @@ fn reason_text(binding: &mut CBinding, reason: BoardReason) -> Text {
         BoardReason::Input { .. } => text!(c"this board does not hear the input @"),
         BoardReason::Output { .. } => {
             text!(c"this board cannot send the output @: check its plug, the cable and its transceiver")
-        }
-        BoardReason::OwnCheck if timers::has_unlisted(binding) => {
-            text!(c"a product with timers must use their `end_us`, and not call quoring_local_deadline(): correct that, and reset the board")
         }
         BoardReason::OwnCheck => text!(c"a check of the product has failed on this board"),
         BoardReason::Blocked => text!(

@@ -45,7 +45,7 @@ fn update(binding: &mut CBinding) {
     for timer in binding.tables.timers() {
         let deadline = deadline_at(timer.deadline(node.app.raw.context));
         let mut local =
-            if let TimerState::Following(local) = timer.own.state.get() { local } else { LocalTimer::default() };
+            if let TimerState::Following(local) = timer.own.state.get() { local } else { LocalTimer::for_one_field() };
         let end = binding.with_node(|node, _| follow_deadline(node, &mut local, deadline));
         timer.own.state.set(TimerState::Following(local));
         timer.end_us.set(end.unwrap_or_default().0);
@@ -54,13 +54,3 @@ fn update(binding: &mut CBinding) {
 
 #[cfg(not(feature = "time"))]
 const fn update(_: &mut CBinding) {}
-
-/// Returns whether a product with timers has called `quoring_local_deadline`, which may follow the
-/// deadline of another output.
-pub(super) fn has_unlisted(binding: &mut CBinding) -> bool {
-    #[cfg(feature = "time")]
-    let is_used = binding.raw().node.get().is_ok_and(|node| node.app.timer.is_local_used.get());
-    #[cfg(not(feature = "time"))]
-    let is_used = false;
-    is_used && binding.tables.parts.timers.get().is_some()
-}

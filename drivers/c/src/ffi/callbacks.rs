@@ -5,7 +5,7 @@ use core::{ptr, slice};
 use quoring::state::RESPONSE_LIMIT;
 
 #[cfg(feature = "time")]
-use super::structures::TimerFunctions;
+use super::structures::{DeadlineFunction, TimerFunctions};
 use super::structures::{
     IdleFunction, RawApp, RawCan, RawCanFrame, RawClock, RawFlash, RawHooks, RawLink, RawRs485, UserData,
 };
@@ -163,6 +163,17 @@ impl TimerFunctions {
 
     pub fn on_deadline(&self, app: &RawApp, time: u64) {
         call!(self.on_deadline, (app.context, time), ());
+    }
+}
+
+#[cfg(feature = "time")]
+impl DeadlineFunction {
+    pub const fn is_present(self) -> bool {
+        self.0.is_some()
+    }
+
+    pub fn run(self, app: &RawApp) -> u64 {
+        call!(self.0, (app.context), 0)
     }
 }
 

@@ -144,9 +144,15 @@ pub struct LineFunctions {
 pub struct RawTime {
     pub functions: TimerFunctions,
     pub without_local_deadline: u8,
+    pub local_deadline: DeadlineFunction,
 }
 
-/// The functions of `quoring_time_t`.
+/// A function that returns a deadline of the state.
+#[repr(transparent)]
+#[derive(Clone, Copy)]
+pub struct DeadlineFunction(pub(super) Option<unsafe extern "C" fn(UserData) -> u64>);
+
+/// The functions of `quoring_time_t` for the cluster timer.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct TimerFunctions {

@@ -52,6 +52,7 @@ pub const SETTINGS: Settings<Doser> = Settings::new(3, CanConfig::standard(0x680
     .with_outputs(&[PUMP])
     .with_commands(&[CommandInput::new(0x210, 1, |data| Some(Command::Dose { seconds: data[0] }))])
     .with_stop_command(&Command::Stop)
+    .with_timers(&[|doser: &Doser| doser.until])
     .with_release(Duration::from_millis(5));
 
 /// Runs on every board, but only the active one drives the valve's pin and the pump.

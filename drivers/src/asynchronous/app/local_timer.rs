@@ -11,8 +11,8 @@ use crate::engine::applier::LocalTimer;
 use crate::engine::clients::{NextPoll, Routine, TimerReads};
 
 impl LocalTimer {
-    /// Sets the output's current deadline, and returns the time on the node's clock until which the
-    /// output may stay on. Call it after each update or step.
+    /// Sets the current value of the output's field, and returns the time on the node's clock until
+    /// which the output may stay on. Call it after each update or step.
     ///
     /// The result changes only with the deadline. It is 0 without a deadline, and for one that was
     /// set before this node had caught up after its start.

@@ -227,13 +227,8 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
         let Some(node) = &mut self.node else { return false };
         self.submissions.collect(|request| node.result(request).map_err(Error::of_request));
         #[cfg(feature = "time")]
-        match (self.settings.timers, &*self.replica) {
-            (Some(listed), state) => self.timers.follow_listed(node, listed.iter().map(|deadline| deadline(state))),
-            (None, state) => {
-                // The search shares its code with the type checks.
-                let search = |visit: &mut dyn FnMut(u64)| crate::typed::for_each_u64(state, visit);
-                self.timers.follow_next(node, state.next_deadline(), if S::TYPE_CHECKS { Some(&search) } else { None });
-            }
+        for (timer, deadline) in self.timers.iter_mut().zip(self.settings.timers) {
+            crate::parts::controller::follow_deadline(node, timer, deadline(&self.replica));
         }
         let mut has_submitted = false;
         let mut cycle = Cycle {
@@ -243,9 +238,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
             holds_lease: self.shared.is_active(node.output_lease(), now),
             lease_end: node.output_lease().end(),
             #[cfg(feature = "time")]
-            deadline: self.replica.next_deadline().and_then(|it| self.timers.end_of(it)).unwrap_or_default(),
-            #[cfg(feature = "time")]
-            timers: &self.timers,
+            timers: self.timers.get(..self.settings.timers.len()).unwrap_or_default(),
             #[cfg(feature = "time")]
             time: node.raft().cluster_time(now),
             inputs: self.listener.inputs,

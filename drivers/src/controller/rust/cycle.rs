@@ -10,12 +10,12 @@ use quoring_core::{Duration, Instant, Refused, Status};
 use super::commands::Submissions;
 use super::frame_data::DataRows;
 use super::{CLASSIC_DATA, EXTENDED, Input, Output, Pin, Reason};
-#[cfg(feature = "time")]
-use crate::parts::controller::Timers;
 use crate::parts::controller::{
     CycleSettings, FrameAddress, InputMailbox, InputState, OutgoingFrame, OutputSlot, OutputState, PinState,
 };
 use crate::plain::Request;
+#[cfg(feature = "time")]
+use crate::state::LocalTimer;
 use crate::typed::{Error, Replica, TypedState};
 
 /// Submits a command to the node, with its expiry time.
@@ -36,9 +36,7 @@ pub struct Cycle<'c, S: TypedState> {
     pub(super) holds_lease: bool,
     pub(super) lease_end: Instant,
     #[cfg(feature = "time")]
-    pub(super) deadline: Instant,
-    #[cfg(feature = "time")]
-    pub(super) timers: &'c Timers<'c>,
+    pub(super) timers: &'c [LocalTimer],
     #[cfg(feature = "time")]
     pub(super) time: Option<Timestamp>,
     pub(super) inputs: &'c [(Input, InputMailbox)],
@@ -86,34 +84,27 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         self.time
     }
 
-    /// Returns the state's [`next_deadline`](TypedState::next_deadline) on this board's clock. Use
-    /// it to switch an output off in time even if the other boards have failed.
+    /// Returns the only deadline in [`Settings::with_timers`](super::Settings::with_timers) on this
+    /// board's clock. Use it to switch an output off in time even if the other boards have failed.
     ///
     /// The interval starts when its command is committed, and [can end early](crate::guide::time)
     /// by about a tenth of the election timeout. The result is in the past if there is no deadline,
     /// or if this board has restarted since it was set, as it does in a rescue.
-    ///
-    /// **With several deadlines, use [`deadline_of`](Self::deadline_of)**, because the next one may
-    /// be that of another output. An old deadline that becomes the next one keeps its original end
-    /// only if the state stores it as a [`Timestamp`], has fewer future timestamps than `SLOTS` of
-    /// the [`Memory`](super::Memory), and keeps its [`TYPE_CHECKS`](TypedState::TYPE_CHECKS).
-    ///
-    /// Call it in each cycle, also on a standby. From the first call on, a board whose timer is
-    /// unknown yields to a board whose timer runs.
     #[cfg(feature = "time")]
     pub const fn deadline(&self) -> Instant {
-        if self.timers.is_listed() {
+        let [timer] = self.timers else {
             self.fail(Reason::UnlistedTimer);
-        }
-        self.timers.note_use();
-        self.deadline
+            return Instant(0);
+        };
+        timer.end()
     }
 
     /// Like [`deadline`](Self::deadline), for one of several deadlines of the state.
     /// [`Settings::with_timers`](super::Settings::with_timers) must list it.
     #[cfg(feature = "time")]
     pub fn deadline_of(&self, deadline: Option<Timestamp>) -> Instant {
-        let end = deadline.map_or(Some(Instant(0)), |it| self.timers.listed_end_of(it));
+        let timers = self.timers.iter().filter(|timer| timer.deadline() == deadline);
+        let end = deadline.map_or(Some(Instant(0)), |_| timers.map(LocalTimer::end).min());
         if end.is_none() {
             self.fail(Reason::UnlistedTimer);
         }

@@ -61,7 +61,7 @@ pub enum Reason {
     /// The product uses the pin with this number, but the settings do not list it.
     UnlistedPin(u8),
     /// The product asks for the local end of a deadline that the settings do not list. Or they list
-    /// deadlines, but the product does not name one.
+    /// several, and the product does not name one.
     UnlistedTimer,
     /// The product passes the output with this identifier to a method that does not suit it.
     OutputKind(u32),
@@ -174,8 +174,8 @@ impl fmt::Display for Reason {
             Self::UnlistedPin(number) => write!(f, "the product uses pin {number}: add it to `with_pins`"),
             Self::NoRelease => SetupError::NoRelease(0).fmt(f),
             Self::UnlistedTimer => f.write_str(
-                "list each deadline that ends an output in `with_timers`, and pass it to `deadline_of` instead of \
-                 calling `deadline`",
+                "list each deadline that ends an output in `with_timers`, as in `.with_timers(&[|state| state.until])`; \
+                 if there are several, call `deadline_of` instead of `deadline`",
             ),
             Self::OutputKind(id) => write!(
                 f,

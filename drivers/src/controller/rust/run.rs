@@ -14,13 +14,13 @@ use super::listener::{Listener, QUEUE};
 use super::node::{BoardNode, Launcher, NodeParts};
 use super::{Board, Cycle, Handle, Input, Memory, PINS, Reason, Report, Settings, SetupError, Warning};
 use crate::UpdateError;
-#[cfg(feature = "time")]
-use crate::parts::controller::Timers;
 use crate::parts::controller::{
     BoardReason, CommandQueue, ControllerState, ErrorCode, FrameAddress, InputMailbox, InputState, Maintenance,
     MaintenanceInbox, MaintenanceSettings, OutputState, PinState, QueueCounters, step,
 };
 use crate::plain::PlainNode;
+#[cfg(feature = "time")]
+use crate::state::LocalTimer;
 use crate::typed::{Replica, TRAILER_LIMIT, TypedState};
 
 /// The controller of one board. The [Rust tutorial](crate::guide::integration) shows a complete
@@ -52,7 +52,7 @@ pub struct Controller<'a, S: TypedState + 'static, B: Board, const BYTES: usize,
     pub(super) state_error: Option<(UpdateError, Instant)>,
     pub(super) replica: Replica<S, BYTES>,
     #[cfg(feature = "time")]
-    pub(super) timers: Timers<'a>,
+    pub(super) timers: &'a mut [LocalTimer],
     /// Whether a trial keeps the node from starting timestamps.
     #[cfg(feature = "time")]
     pub(super) postpones_time: bool,
@@ -135,7 +135,7 @@ impl<'a, S: TypedState + Default, B: Board, const BYTES: usize, const FRAME: usi
             state_error: None,
             replica: Replica::new(S::default()),
             #[cfg(feature = "time")]
-            timers: Timers::new(memory.timers.fill([crate::state::LocalTimer::default(); SLOTS])),
+            timers: memory.timers.fill([LocalTimer::for_one_field(); SLOTS]),
             #[cfg(feature = "time")]
             postpones_time: settings.postpones_time(),
             inputs: memory.inputs.fill(core::array::from_fn(|_| InputState::default())),

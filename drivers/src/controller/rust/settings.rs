@@ -46,7 +46,7 @@ pub struct Settings<S: TypedState + 'static, const BYTES: usize = 64, const FRAM
     /// Whether the product has listed its pins. It need not use the default pin.
     lists_pins: bool,
     #[cfg(feature = "time")]
-    pub(super) timers: Option<&'static [DeadlineOf<S>]>,
+    pub(super) timers: &'static [DeadlineOf<S>],
     pub(super) is_repeat: Option<RepeatFilter<S>>,
     election_timeout: Option<Duration>,
     bus_load: u8,
@@ -84,7 +84,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
             pins: ONE_PIN,
             lists_pins: false,
             #[cfg(feature = "time")]
-            timers: None,
+            timers: &[],
             is_repeat: None,
             election_timeout: None,
             bus_load: DEFAULT_BUS_LOAD,
@@ -131,9 +131,9 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     }
 
     /// Gives each deadline that ends an output a local timer of its own, for
-    /// [`Cycle::deadline_of`](super::Cycle::deadline_of). Each function returns one field of the
-    /// state, never the earlier of two. [`next_deadline`](TypedState::next_deadline) still returns
-    /// the earliest of all deadlines.
+    /// [`Cycle::deadline`](super::Cycle::deadline) or [`deadline_of`](super::Cycle::deadline_of).
+    /// Each function returns one field of the state, never the earlier of two.
+    /// [`next_deadline`](TypedState::next_deadline) still returns the earliest of all deadlines.
     ///
     /// A board that restarts treats these deadlines as passed until they change, and meanwhile
     /// yields to other boards. So do not list a schedule, which only starts something.
@@ -165,7 +165,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     #[cfg(feature = "time")]
     #[must_use]
     pub const fn with_timers(self, deadlines: &'static [fn(&S) -> Option<crate::Timestamp>]) -> Self {
-        Self { timers: Some(deadlines), ..self }
+        Self { timers: deadlines, ..self }
     }
 
     /// Sets the frames of a tool or a panel that become commands.

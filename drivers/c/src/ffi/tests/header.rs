@@ -99,8 +99,8 @@ fn conditions_of_additions() -> Vec<String> {
         format!("QUORING_NO_DIGESTS == {NO_DIGESTS}"),
     ];
     layout!(all, RawAdditions, quoring_additions_t: link_code, link, time_code, deadline = timer.deadline,
-        on_deadline = timer.on_deadline, idle = hooks.idle, idle_context = hooks.context, witness_code, failed,
-        digest_interval, witness_id, known_version, held_version, halts_on_difference, free_bus);
+        on_deadline = timer.on_deadline, local_deadline, idle = hooks.idle, idle_context = hooks.context, witness_code,
+        failed, digest_interval, witness_id, known_version, held_version, halts_on_difference, free_bus);
     layout!(all, Addition<RawCan>, quoring_can_t: context = fields.context, first_id = fields.first_id,
         bit_rate = fields.bit_rate, data_bit_rate = fields.data_bit_rate, flags = fields.flags, share = fields.share,
         keeps_order = fields.keeps_order, is_polled = fields.is_polled, send = fields.functions.send,
@@ -108,7 +108,8 @@ fn conditions_of_additions() -> Vec<String> {
     layout!(all, Addition<RawRs485>, quoring_rs485_t: context = fields.context, baud = fields.baud,
         slot_us = fields.slot_us, read = fields.functions.read, write = fields.functions.write);
     layout!(all, Addition<RawTime>, quoring_time_t: deadline = fields.functions.deadline,
-        on_deadline = fields.functions.on_deadline, without_local_deadline = fields.without_local_deadline);
+        on_deadline = fields.functions.on_deadline, without_local_deadline = fields.without_local_deadline,
+        local_deadline = fields.local_deadline);
     layout!(all, Addition<RawVersions>, quoring_versions_t: known = fields.known, hold = fields.hold);
     layout!(all, Addition<RawDigests>, quoring_digests_t: interval = fields.interval, halts = fields.halts);
     layout!(all, Addition<RawHooks>, quoring_hooks_t: idle = fields.idle, context = fields.context);

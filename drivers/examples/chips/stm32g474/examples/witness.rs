@@ -29,6 +29,7 @@ const SETTINGS: Settings<Doser> = Settings::new(BOARDS, BUS, 0x6C0)
     .with_outputs(&[PUMP])
     .with_commands(&[CommandInput::new(0x210, 1, |data| Some(Command::Dose { seconds: data[0] }))])
     .with_stop_command(&Command::Stop)
+    .with_timers(&[|doser: &Doser| doser.until])
     .with_release(Duration::from_millis(5));
 
 #[embassy_executor::main]

@@ -63,6 +63,7 @@ const BASE: Settings<Doser> = Settings::new(3, CanConfig::standard(0x680, 500_00
     .with_outputs(&[PUMP])
     .with_commands(&[CommandInput::new(0x210, 1, |data| Some(Command::Dose { seconds: data[0] }))])
     .with_stop_command(&Command::Stop)
+    .with_timers(&[|doser: &Doser| doser.until])
     .with_release(Duration::from_millis(5));
 
 pub const TRIAL: Settings<Doser> = BASE.with_config(|config| {

@@ -65,6 +65,7 @@ const BASE: Settings<Doser> = Settings::new(3, CanConfig::standard(0x680, 500_00
         CommandInput::new(0x211, 0, |_| Some(Command::ClearTotal)), // new in version 1
     ])
     .with_stop_command(&Command::Stop)
+    .with_timers(&[|doser: &Doser| doser.until])
     .with_release(Duration::from_millis(5));
 
 /// Knows version 1, but freezes the cluster at version 0, so that the old firmware can return.

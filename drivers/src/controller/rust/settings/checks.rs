@@ -17,9 +17,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         // Such a value was probably meant as milliseconds. No cluster would keep a leader with it.
         require(self.election_timeout.is_none_or(|timeout| timeout.0 > 5000), SetupError::ElectionTimeout)?;
         require(self.bus_load <= HIGHEST_BUS_LOAD, SetupError::BusLoad)?;
-        require(self.all_inputs().count().max(self.outputs.len()) <= slots, SetupError::Slots)?;
-        #[cfg(feature = "time")]
-        require(self.timers.map_or(0, <[_]>::len) <= slots, SetupError::Slots)?;
+        require(self.slots() <= slots, SetupError::Slots)?;
         let declarations = Declarations {
             health: Some(FrameAddress::of(self.health_id)),
             reserved: self.reserved(),
@@ -34,6 +32,14 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
             .try_for_each(|bus| check_output_load(self.outputs.iter().copied(), bus, self.bus_load))
             .map_err(setup_error)?;
         require(self.stop_command.is_some(), SetupError::NoStopCommand)
+    }
+
+    /// Returns how many `SLOTS` the memory needs.
+    pub(crate) fn slots(&self) -> usize {
+        let slots = self.all_inputs().count().max(self.outputs.len());
+        #[cfg(feature = "time")]
+        let slots = slots.max(self.timers.len());
+        slots
     }
 
     /// Checks that each pin exists and has a release time, and switches it off.

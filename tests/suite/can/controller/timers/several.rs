@@ -122,22 +122,17 @@ fn the_end_of_the_horn_does_not_reopen_the_valve_after_a_blackout() {
     assert_eq!(machine.on_time(VALVE), before);
 }
 
-/// A product that knows only `Cycle::deadline`.
-fn dosing_without_listed_timers(times: [u8; 2]) -> Machine<Room> {
-    dosing_with(UNTIMED, times, || {
-        Box::new(|cycle| {
-            if cycle.state().valve_end.is_some() {
-                cycle.drive_pin_until(cycle.deadline());
-            }
-        })
-    })
+/// A product that times only its valve, with `Cycle::deadline`.
+fn dosing_with_one_timer(times: [u8; 2]) -> Machine<Room> {
+    let settings = UNTIMED.with_timers(&[|room| room.valve_end]);
+    dosing_with(settings, times, || Box::new(|cycle| cycle.drive_pin_until(cycle.deadline())))
 }
 
 #[test]
 fn an_old_deadline_that_becomes_the_next_one_never_reopens_the_valve() {
     // With two boards off, the cluster time pauses, but the third board keeps its timers.
     for boards in [2, 3] {
-        let machine = dosing_without_listed_timers([10, 3]);
+        let machine = dosing_with_one_timer([10, 3]);
         assert!(machine.is_on(VALVE));
         (0..boards).for_each(|board| machine.cut_power(board));
         machine.run_for(seconds(20));
@@ -154,7 +149,7 @@ fn an_old_deadline_that_becomes_the_next_one_never_reopens_the_valve() {
 
 #[test]
 fn an_old_deadline_that_becomes_the_next_one_keeps_its_end() {
-    let machine = dosing_without_listed_timers([0, 0]);
+    let machine = dosing_with_one_timer([0, 0]);
     // More doses than there are timers.
     for _ in 0..70 {
         machine.send(DOSE, &[0, 60]);
@@ -208,7 +203,7 @@ fn a_deadline_that_the_settings_do_not_list_drives_nothing() {
             cycle.drive_pin_until(cycle.deadline());
         }
     };
-    for (settings, control) in [(TIMED, schedule), (TIMED, unnamed), (UNTIMED, drive_both)] {
+    for (settings, control) in [(TIMED, schedule), (TIMED, unnamed), (UNTIMED, unnamed), (UNTIMED, drive_both)] {
         let machine = dosing_with(settings, [5, 5], move || Box::new(control));
         assert_eq!(machine.report(0).unwrap().reason, Some(Reason::UnlistedTimer));
         assert_eq!(machine.on_time(VALVE), Duration::ZERO);
