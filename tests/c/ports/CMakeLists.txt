@@ -69,7 +69,7 @@ endfunction()
 
 set(silence "^\n*$")
 add_flash_test(long-erase "error: [^\n]*stall this chip for longer" -DERASE_MS=101)
-add_flash_test(unknown-erase "does not say how long" -DERASE_MS=0)
+add_flash_test(unknown-erase "error: [^\n]*does not say how long" -DERASE_MS=0)
 add_flash_test(given-stall "${silence}" -DERASE_MS=0 -DCONFIG_QUORING_STALL_IS_GIVEN)
 add_flash_test(other-bank "${silence}" -DERASE_MS=0 -DCONFIG_QUORING_ERASE_DOES_NOT_STALL)
 add_flash_test(spi-flash "${silence}" -DERASE_MS=0 -DIS_jedec_spi_nor)

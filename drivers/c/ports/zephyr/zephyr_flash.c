@@ -41,13 +41,10 @@ BUILD_ASSERT(IS_IN_OTHER_BANK || DT_PROP_OR(FLASH_CHIP, max_erase_time, 0) <= CO
              "Set that to the max-erase-time of the flash, with a longer election timeout. Or put the partition "
              "into a bank without code, and set CONFIG_QUORING_ERASE_DOES_NOT_STALL.");
 
-/* No code runs from a flash that has the plain driver for SPI. Unlike #warning, the pragma does not
- * fail a build with -Werror. */
+/* No code runs from a flash that has the plain driver for SPI. */
 #if !DT_NODE_HAS_PROP(FLASH_CHIP, max_erase_time) && !DT_NODE_HAS_COMPAT(FLASH_CHIP, jedec_spi_nor) && \
     !defined(CONFIG_QUORING_STALL_IS_GIVEN)
-#pragma message("Quoring: the devicetree does not say how long an erase stalls this chip, and with too short a time " \
-                "two boards can drive. Set CONFIG_QUORING_STALL_MS to the longest erase in the data sheet, such as " \
-                "400 on an RP2040. If the default is right, set CONFIG_QUORING_STALL_IS_GIVEN.")
+#error "The devicetree does not say how long an erase stalls this chip, and with too short a time two boards can drive. Set CONFIG_QUORING_STALL_MS to the longest erase in the data sheet, such as 400 on an RP2040. If the default is right, set CONFIG_QUORING_STALL_IS_GIVEN."
 #endif
 #endif
 
