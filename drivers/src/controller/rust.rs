@@ -40,6 +40,8 @@ pub use self::handle::{Handle, View};
 #[cfg(feature = "sealed")]
 pub use self::key::KeyMemory;
 pub use self::maintenance::Button;
+#[cfg(feature = "testing")]
+pub(crate) use self::memory::DEFAULT_SLOTS;
 pub use self::memory::Memory;
 pub use self::report::{Reason, Report, Warning};
 pub use self::run::Controller;

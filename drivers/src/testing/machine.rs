@@ -45,7 +45,7 @@ use self::sensors::Sensors;
 pub use self::workshop::UsedBoard;
 use super::Executor;
 use crate::Instant;
-use crate::controller::{Cycle, FlashTiming, Settings};
+use crate::controller::{Cycle, DEFAULT_SLOTS, FlashTiming, Settings, SetupError};
 use crate::typed::TypedState;
 
 /// Runs your product on simulated boards with a CAN bus, in virtual time.
@@ -109,6 +109,8 @@ pub struct Machine<S> {
     executor: Executor,
     cabinet: Rc<Cabinet>,
     sensors: RefCell<Sensors>,
+    /// `SLOTS` of the firmware's memory.
+    slots: usize,
     state: PhantomData<fn() -> S>,
 }
 
@@ -153,7 +155,7 @@ impl<S: TypedState + Default + 'static> Machine<S> {
         let executor = Executor::default();
         let cabinet = Cabinet::new(&executor, &settings, &BoardFirmware::new(settings, create));
         state_type::check(&settings);
-        let machine = Self { executor, cabinet, sensors: RefCell::default(), state: PhantomData };
+        let machine = Self { executor, cabinet, sensors: RefCell::default(), slots: DEFAULT_SLOTS, state: PhantomData };
         machine.with_seed(0)
     }
 
@@ -179,6 +181,21 @@ impl<S> Machine<S> {
     pub fn with_flash(self, timing: FlashTiming) -> Self {
         self.cabinet.flash_timing.set(timing);
         self.with_blank_boards()
+    }
+
+    /// Declares that the firmware raises `SLOTS` of its [`Memory`](crate::controller::Memory) to
+    /// this number. [`commission`](Self::commission) and [`install`](Self::install) refuse settings
+    /// that need more, as the chip would.
+    #[must_use]
+    pub const fn with_slots(mut self, slots: usize) -> Self {
+        self.slots = slots;
+        self
+    }
+
+    #[track_caller]
+    fn check_slots(&self, firmware: &BoardFirmware) {
+        let (error, slots) = (SetupError::Slots, firmware.slots);
+        assert!(slots <= self.slots, "{error} to {slots} in the firmware, and call `Machine::with_slots({slots})`");
     }
 
     fn with_blank_boards(self) -> Self {

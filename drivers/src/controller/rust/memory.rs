@@ -18,6 +18,8 @@ use crate::store::paged::LogMemory;
 /// The same as in C, because all boards of a machine must agree on it.
 pub(super) const SESSIONS: usize = 8;
 
+pub(crate) const DEFAULT_SLOTS: usize = 8;
+
 /// The memory of a controller on the board `B`. The defaults suit three boards:
 /// `let mut memory: Memory<_> = Memory::new();`
 ///
@@ -43,7 +45,7 @@ pub struct Memory<
     const PEERS: usize = 2,
     const FRAME: usize = 128,
     const PAGES: usize = 32,
-    const SLOTS: usize = 8,
+    const SLOTS: usize = DEFAULT_SLOTS,
 > {
     /// One more request adds the spares after a rescue.
     pub(super) node: PlainResources<'a, 128, 16, PEERS, FRAME, { IN_FLIGHT + 1 }, SESSIONS>,

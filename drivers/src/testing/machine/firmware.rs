@@ -54,6 +54,8 @@ pub(super) struct BoardFirmware {
     pub(super) releases: [Duration; PINS],
     pub(super) health_id: u32,
     pub(super) snapshot_pages: u16,
+    /// The `SLOTS` that its memory needs.
+    pub(super) slots: usize,
 }
 
 impl BoardFirmware {
@@ -82,6 +84,7 @@ impl BoardFirmware {
             }),
             health_id: settings.health_id,
             snapshot_pages: settings.snapshot_pages,
+            slots: settings.slots(),
         })
     }
 }

@@ -44,6 +44,7 @@ impl<S> Machine<S> {
     /// Holds BEGIN on board 0 of a new machine, and runs until the machine is ready.
     #[track_caller]
     pub fn commission(&self) {
+        self.check_slots(&self.slot(0).firmware.borrow());
         self.hold(0, Button::Begin);
         self.run_until_ready();
     }

@@ -26,6 +26,7 @@ impl<S> Machine<S> {
         self.check_update(&settings);
         state_type::check(&settings);
         let firmware = BoardFirmware::new(settings, move |_| control.clone());
+        self.check_slots(&firmware);
         self.cut_power(board);
         self.slot(board).firmware.replace(firmware);
         self.restore_power(board);

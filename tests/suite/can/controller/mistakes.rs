@@ -104,6 +104,17 @@ fn wrong_pins_masks_and_pages_are_refused_with_their_fix() {
 }
 
 #[test]
+fn a_machine_has_only_the_slots_of_the_default_memory_unless_the_test_declares_more() {
+    let with_inputs = |count: u32| {
+        bare(1, BUS).with_inputs(Vec::from_iter((0..count).map(|it| Input::monitored(0x180 + it, 1, TIMEOUT))).leak())
+    };
+    let fix = ["raise `SLOTS` of `Memory` to 9", "`Machine::with_slots(9)`"];
+    assert_found(&fix, || Machine::new(with_inputs(9), |_| {}).commission());
+    assert_found(&fix, || Machine::new(with_inputs(8), |_| {}).install(0, with_inputs(9), |_| {}));
+    Machine::new(with_inputs(9), |_| {}).with_slots(9).commission();
+}
+
+#[test]
 fn a_product_must_declare_the_release_time_of_each_pin_that_it_uses() {
     const UNDECLARED: Settings<Pump> = Settings::new(1, BUS, HEALTH).with_stop_command(&Command::Stop);
     const PINS: &[Pin] = &[Pin::new(0).with_release(Duration::ZERO), Pin::new(1)];
