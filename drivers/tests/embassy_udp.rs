@@ -373,6 +373,18 @@ impl Platform for Firmware {
     type Clock = EmbassyClock;
 }
 
+#[test]
+fn a_lease_needs_a_clock_that_is_declared_to_lose_no_time() {
+    let bootstrap = Bootstrap { id: 1, voters: NodeSet::first(3) };
+    let config = Config { lease_drift: Some(200), ..Config::new(node_id(0), CLUSTER, bootstrap.voters) };
+    let (store, link) = (Store::new(log(64 * 1024, 0), clock(), 1), Boxed::new(ethernet(0).udp::<2>()));
+    let memory = leak(Resources::<Firmware, 256, 64, 11, 256, 16>::new());
+    let started = block_on(quoring::new(config, store, link, EmbassyClock, memory));
+    assert!(matches!(started, Err(quoring::StartError::Clock)));
+    assert!(quoring::clock::Clock::may_lose_time(&quoring::clock::OnBoard::new(EmbassyClock, &[], 0)));
+    assert!(!quoring::clock::Clock::may_lose_time(&quoring::clock::embassy::NonstopEmbassyClock));
+}
+
 /// Returns the seconds until these nodes elect a leader while the others are dead.
 fn election<const LIVE: usize, const PEERS: usize>(live: [usize; LIVE]) -> u64 {
     let (bootstrap, boards) = (Bootstrap { id: 1, voters: NodeSet::first(PEERS as u32 + 1) }, live.map(ethernet));

@@ -40,6 +40,12 @@ pub trait Clock {
         None
     }
 
+    /// Returns whether the clock may lose time while an erase keeps interrupts off. A node with a
+    /// lease does not start with such a clock.
+    fn may_lose_time(&self) -> bool {
+        false
+    }
+
     /// Sleeps until `deadline`. May return later, but never earlier. Cancel-safe.
     async fn sleep_until(&self, deadline: Instant);
 }

@@ -11,8 +11,8 @@ use super::Clock;
 /// The node must run on an executor that the driver can wake. If the driver uses the integrated
 /// timer queue, that is an executor of embassy.
 ///
-/// A driver with a 16-bit timer loses time if an erase keeps interrupts off for long. For a lease,
-/// see the section on clocks in [Board bring-up](crate::guide::board).
+/// A driver with a 16-bit timer, as on an STM32, loses time if an erase keeps interrupts off for
+/// long. So a node with a lease needs [`NonstopEmbassyClock`].
 ///
 /// `Duration` and `Instant` convert to and from those of Embassy:
 ///
@@ -32,6 +32,10 @@ impl Clock for EmbassyClock {
         embassy_time::Instant::now().into()
     }
 
+    fn may_lose_time(&self) -> bool {
+        true
+    }
+
     async fn sleep_until(&self, deadline: Instant) {
         if let Some(timer) = self.timer(deadline) {
             timer.await;
@@ -44,5 +48,24 @@ impl EmbassyClock {
     #[inline(never)] // A node sleeps in five places.
     fn timer(self, deadline: Instant) -> Option<Timer> {
         (self.now() < deadline).then(|| Timer::at(deadline.into()))
+    }
+}
+
+/// An [`EmbassyClock`] with your declaration that its driver never loses time, for a lease.
+///
+/// That is true on an RP2040, an nRF52840 or an ESP32-C6. On an STM32, it is true only if no erase
+/// keeps interrupts off for 32,768 ticks, by default 33 ms: see the section on clocks in
+/// [Board bring-up](crate::guide::board).
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+#[cfg_attr(feature = "defmt", derive(defmt::Format))]
+pub struct NonstopEmbassyClock;
+
+impl Clock for NonstopEmbassyClock {
+    fn now(&self) -> Instant {
+        EmbassyClock.now()
+    }
+
+    fn sleep_until(&self, deadline: Instant) -> impl Future<Output = ()> {
+        EmbassyClock.sleep_until(deadline)
     }
 }

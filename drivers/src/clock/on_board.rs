@@ -82,6 +82,10 @@ impl<C: Clock> Clock for OnBoard<C> {
         }
     }
 
+    fn may_lose_time(&self) -> bool {
+        self.clock.may_lose_time()
+    }
+
     // Not an `async fn`, which would be one more state machine.
     fn sleep_until(&self, deadline: Instant) -> impl Future<Output = ()> {
         self.clock.sleep_until(deadline)

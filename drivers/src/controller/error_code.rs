@@ -37,6 +37,7 @@ impl ErrorCode {
     pub const DUPLICATE_ID: Self = Self(-49);
     pub const CLOCK: Self = Self(-50);
     pub const RESTORE: Self = Self(-51);
+    pub const CLOCK_STOOD: Self = Self(-53);
     pub const DIVERGED: Self = Self(-54);
     pub const TYPES: Self = Self(-55);
     pub const PROTECTED: Self = Self(-70);
@@ -111,6 +112,7 @@ impl<E> From<StartError<LogError<E>>> for ErrorCode {
             StartError::Config(error) => error.into(),
             StartError::Store(error) => error.into(),
             StartError::Recovery(_) => Self::CORRUPT,
+            StartError::Clock => Self::CLOCK_STOOD,
         }
     }
 }

@@ -83,7 +83,7 @@ macro_rules! with_result_codes {
                 c"the leader has another committed entry: one of the two runs from an old copy; call quoring_format() there",
             E_DUPLICATE_ID = ErrorCode::DUPLICATE_ID.0 => c"another node has the same `id`: give this one its own, and call quoring_format()",
             E_CLOCK = ErrorCode::CLOCK.0 => c"the clock went back: extend `now_us` to 64 bits, and start again; the log is intact",
-            E_CLOCK_STOOD = -53 => c"the clock stood still: let `now_us` read a free-running hardware counter",
+            E_CLOCK_STOOD = ErrorCode::CLOCK_STOOD.0 => c"the clock stood still: let `now_us` read a free-running hardware counter",
             E_DIVERGED = ErrorCode::DIVERGED.0 => c"the state differs from that of the majority: correct `apply`, and call quoring_format() here",
             E_RESTORE = ErrorCode::RESTORE.0 =>
                 c"the snapshot has data beyond `state_size`, or `restore` refused it: install the firmware that saved it",

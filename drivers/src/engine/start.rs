@@ -35,6 +35,8 @@ pub enum StartError<E> {
     /// The log in the store is inconsistent. [The guide](crate::guide::node_operations) describes
     /// the fix.
     Recovery(RecoveryError),
+    /// The node has a lease, but its clock [may lose time](Clock::may_lose_time).
+    Clock,
 }
 
 /// The memory of the engine.
@@ -115,6 +117,9 @@ pub(crate) fn start<'a, S: LogStore>(
     clock: &impl Clock,
     memory: EngineMemory<'a>,
 ) -> Result<Engine<'a>, StartError<S::Error>> {
+    if config.lease_drift.is_some() && clock.may_lose_time() {
+        return Err(StartError::Clock);
+    }
     complete(&mut config, memory.sessions.len() as u32, link, clock);
     #[cfg(feature = "versions")]
     let needed = log.needed_capabilities();
@@ -185,6 +190,10 @@ impl<E: fmt::Display> fmt::Display for StartError<E> {
             Self::Config(error) => write!(f, "configuration: {error}"),
             Self::Store(error) => write!(f, "store: {error}"),
             Self::Recovery(error) => write!(f, "the log in the store is inconsistent: {error}"),
+            Self::Clock => f.write_str(
+                "a lease needs a clock that runs during an erase: read a hardware counter, or use \
+                 `NonstopEmbassyClock` if the time driver does",
+            ),
         }
     }
 }

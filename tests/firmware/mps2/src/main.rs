@@ -14,7 +14,7 @@ mod output;
 use embassy_executor::{SpawnError, SpawnToken, Spawner};
 use mutex::raw_impls::single_core_thread_mode::ThreadModeRawMutex;
 use panic_halt as _;
-use quoring::clock::embassy::EmbassyClock;
+use quoring::clock::embassy::NonstopEmbassyClock;
 use quoring::store::nor::Nor;
 use quoring::store::paged::{Layout, Owner, PagedLog};
 use quoring::tasks::{LogWriter, Receiver, Replicator, Tasks, Ticker};
@@ -30,7 +30,7 @@ use static_cell::StaticCell;
 
 /// The transport. Others may be able to send on the Ethernet, so all frames are authenticated.
 #[cfg(not(feature = "open"))]
-type Transport = Sealed<ThreadModeRawMutex, link::Link, EmbassyClock, PEERS>;
+type Transport = Sealed<ThreadModeRawMutex, link::Link, NonstopEmbassyClock, PEERS>;
 #[cfg(feature = "open")]
 use crate::link::Link as Transport;
 
@@ -41,7 +41,7 @@ impl Platform for Mps2 {
     type Mutex = ThreadModeRawMutex; // all tasks run in thread mode
     type Store = PagedLog<Nor<Flash>, 8, 4, FRAME>;
     type Transport = Transport;
-    type Clock = EmbassyClock;
+    type Clock = NonstopEmbassyClock;
 }
 
 /// The number of other nodes. With the feature `members`, one of them is a spare at first.
@@ -111,12 +111,12 @@ async fn start(spawner: Spawner) {
         PagedLog::new(Nor::new(flash).with_ordered_writes(), owner, LAYOUT).expect("the layout fits this flash");
     let link = link::open(spawner, ethernet);
     #[cfg(not(feature = "open"))]
-    let link = Sealed::new(link, EmbassyClock, &config, SipMac, identity.key).expect("the machine was set up");
+    let link = Sealed::new(link, NonstopEmbassyClock, &config, SipMac, identity.key).expect("the machine was set up");
     let memory = cfg_select! {
         feature = "udp" => MEMORY.init_with(Resources::new),
         _ => MEMORY.take(),
     };
-    match quoring::new(config, store, link, EmbassyClock, memory).await {
+    match quoring::new(config, store, link, NonstopEmbassyClock, memory).await {
         Ok((node, committed, runner)) => {
             let Tasks { log_writer, replicators, receiver, ticker } = runner.split();
             spawn(spawner, write_log(log_writer));
@@ -128,7 +128,7 @@ async fn start(spawner: Spawner) {
             spawn(spawner, events::report(node));
             #[cfg(feature = "output")]
             output::start(node.output_lease());
-            let service = Service { node, application: &REGISTERS, clock: EmbassyClock };
+            let service = Service { node, application: &REGISTERS, clock: NonstopEmbassyClock };
             spawn(spawner, serve(service, line));
         }
         Err(error) => {
@@ -166,7 +166,7 @@ async fn apply(committed: Committed<'static, Mps2>) {
 }
 
 #[embassy_executor::task]
-async fn serve(service: Service<'static, Mps2, ThreadModeRawMutex, EmbassyClock>, line: Uart) {
+async fn serve(service: Service<'static, Mps2, ThreadModeRawMutex, NonstopEmbassyClock>, line: Uart) {
     let Ok(()) = service.serve(line).await;
 }
 
