@@ -64,12 +64,16 @@ fn an_output_frame_after_a_failover_is_split_brain() {
 fn a_late_output_frame_on_the_second_bus_is_split_brain() {
     const OUTPUT: Output = SPEED.on_second_bus();
     let settings = SETTINGS.with_second_bus(SECOND_BUS).with_outputs(&[OUTPUT]);
-    let machine = blank_with(settings, 1, |_| Box::new(|cycle| cycle.set(OUTPUT, &[0, 0])));
-    let slow = activate_slow_board(&machine, 20);
-    machine.unplug(slow);
-    machine.run_until(|| machine.active().is_some_and(|board| board != slow));
-    machine.plug(slow);
-    assert_found(&["the output 0x202 of board 0 arrived after board"], || machine.run_for(ms(100)));
+    let return_late = |seed| {
+        let machine = blank_with(settings, seed, |_| Box::new(|cycle| cycle.set(OUTPUT, &[0, 0])));
+        let slow = activate_slow_board(&machine, 20);
+        machine.unplug(slow);
+        machine.run_until(|| machine.active().is_some_and(|board| board != slow));
+        machine.plug(slow);
+        machine.run_for(ms(100));
+    };
+    // In some runs, the board learns of its successor before it has sent the output.
+    assert_found(&["the output 0x202 of board 0 arrived after board"], || (1..10).for_each(return_late));
 }
 
 #[test]

@@ -76,7 +76,13 @@ fn a_leader_with_more_log_space_than_its_standbys_fails_safe_and_recovers() {
         let [_, older, newest] = &nodes[..] else { return false };
         newest.role == Role::Leader && newest.snapshot.0 > older.snapshot.0 + 50
     };
-    let runs = (0..40).flat_map(|seed| [160, 240].map(|notes| (seed, notes)));
+    let lacks_second_snapshot = |bench: Bench| {
+        _ = bench.machine.to_string();
+        (0..3).filter_map(|board| bench.machine.status(board)).all(|node| node.snapshot.0 < 150)
+    };
+    let notes = Vec::from_iter(144..207);
+    let runs =
+        (0..40).map(|seed| (seed, 144 + notes.partition_point(|&it| lacks_second_snapshot(overflow_after(seed, it)))));
     let found = runs.map(|(seed, notes)| overflow_after(seed, notes)).filter(is_leader_ahead);
     let count = short_or_full(1, 3);
     assert_eq!(found.take(count).map(|mut bench| bench.restore_service()).count(), count);
