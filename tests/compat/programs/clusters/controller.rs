@@ -15,7 +15,7 @@ use quoring::typed::TypedState;
 use quoring::{CommandContext, Duration, Instant, Timestamp};
 
 use super::quoring;
-use crate::machine::{Command, DOSE, Doser, Equipment, TIME, VALVE, WITNESS};
+use crate::machine::{Command, DOSE, Doser, Equipment, STOPS, TIME, VALVE, WITNESS};
 use crate::rack::{Cabinet, Firmware, PAGE, PAGES, Slot, View};
 use crate::{NOW, Stage, keep};
 
@@ -31,7 +31,10 @@ impl TypedState for Doser {
                 let end = |seconds: u64| Some((context.time().expect("a timestamp") + Duration::from_secs(seconds)).0);
                 self.ends = [end(seconds.into()), end(u64::from(seconds) + 2)];
             }
-            Command::Stop => self.ends = [None; 2],
+            Command::Stop => {
+                self.ends = [None; 2];
+                STOPS.set(STOPS.get() + 1);
+            }
         }
     }
 

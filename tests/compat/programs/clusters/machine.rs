@@ -1,10 +1,11 @@
 //! A dosing machine with Rust controllers of either version.
 
+use std::cell::Cell;
 use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::rack::{Cabinet, Firmware, Rack, blank};
+use crate::rack::{Cabinet, Firmware, Panel, Rack, blank};
 use crate::{Stage, new, old};
 
 const OLD: Version = old::controller::start;
@@ -14,6 +15,11 @@ pub const VALVE: u32 = 0x202;
 pub const DOSE: u32 = 0x210;
 pub const TIME: u32 = 0x211;
 pub const WITNESS: usize = 2;
+
+thread_local! {
+    /// How often any board has applied the stop command. The stored states have no field for it.
+    pub static STOPS: Cell<u32> = const { Cell::new(0) };
+}
 
 type Version = fn(Rc<Cabinet>, usize, Equipment, Stage) -> Box<dyn Firmware>;
 
@@ -145,6 +151,7 @@ impl Machine {
     #[track_caller]
     fn assert_state(&mut self) {
         self.rack.assert_state(&format!("{:?}", self.expected));
+        assert_eq!(STOPS.get(), 0, "no test loses a command, so none causes a stop");
         assert_eq!(self.rack.last(VALVE).unwrap(), self.expected.litres.to_le_bytes(), "the output frame");
     }
 
@@ -331,6 +338,31 @@ mod update {
     #[test]
     fn a_machine_with_a_witness_updates_and_rolls_back() {
         update_and_roll_back(Equipment::Witness);
+    }
+
+    #[test]
+    fn an_update_causes_no_stop_and_loses_no_frame_of_a_panel_that_keeps_sending() {
+        for equipment in [Equipment::Plain, Equipment::KeyAndTwoBuses, Equipment::Witness] {
+            // The active board is updated first, last, or in between.
+            for offset in 0..3 {
+                let mut machine = Machine::commission(equipment, [OLD; 3], Stage::First);
+                let first = machine.active() + offset;
+                for board in [0, 1, 2].map(|step| (first + step) % 3) {
+                    machine.rack.panel = Some(Panel { id: DOSE, period: 140_000, sum: 0 });
+                    machine.rack.run(1000);
+                    machine.rack.stop(board);
+                    machine.rack.run(3000);
+                    machine.installed[board].0 = NEW;
+                    machine.power_on(board);
+                    machine.rack.settle();
+                    machine.rack.run(3000);
+                    machine.expected.litres += machine.rack.panel.take().unwrap().sum;
+                    machine.rack.run(500);
+                    println!("{equipment:?}, from board {first}: board {board} is updated");
+                    machine.assert_state();
+                }
+            }
+        }
     }
 
     #[test]

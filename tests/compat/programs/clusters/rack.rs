@@ -72,6 +72,16 @@ pub struct Rack {
     boards: [Option<Box<dyn Firmware>>; 3],
     /// For how long no pin has been on, in microseconds.
     pub downtime: u64,
+    pub panel: Option<Panel>,
+}
+
+/// A device that keeps sending a frame with one byte.
+pub struct Panel {
+    pub id: u32,
+    /// In microseconds.
+    pub period: u64,
+    /// The sum of the bytes that it has sent. They run from 1 to 3, so equal frames recur.
+    pub sum: u32,
 }
 
 pub fn blank() -> Vec<u8> {
@@ -82,7 +92,12 @@ impl Rack {
     /// All boards are off.
     pub fn new(images: [Vec<u8>; 3]) -> Self {
         let slots = images.map(|image| Slot { flash: image.into(), ..Slot::default() });
-        Self { cabinet: Rc::new(Cabinet { slots, ..Cabinet::default() }), boards: Default::default(), downtime: 0 }
+        Self {
+            cabinet: Rc::new(Cabinet { slots, ..Cabinet::default() }),
+            boards: Default::default(),
+            downtime: 0,
+            panel: None,
+        }
     }
 
     pub fn start(&mut self, board: usize, firmware: impl FnOnce(Rc<Cabinet>, usize) -> Box<dyn Firmware>) {
@@ -101,6 +116,11 @@ impl Rack {
             NOW.set(NOW.get() + STEP);
             if NOW.get() % SENSOR_PERIOD < STEP {
                 SENSORS.iter().for_each(|(id, data)| self.cabinet.send(None, 0, *id, data));
+            }
+            if let Some(panel) = self.panel.as_mut().filter(|panel| NOW.get() % panel.period < STEP) {
+                let byte = 1 + (NOW.get() / panel.period % 3) as u8;
+                self.cabinet.send(None, 0, panel.id as u16, &[byte]);
+                panel.sum += u32::from(byte);
             }
             self.boards.iter_mut().flatten().for_each(|firmware| firmware.step());
             self.downtime += if self.active().is_none() { STEP } else { 0 };
