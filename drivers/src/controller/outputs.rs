@@ -7,7 +7,7 @@ use core::mem::{replace, take};
 
 use quoring_core::{Duration, Instant};
 
-use self::withdrawals::Delivery;
+use self::withdrawals::FrameFate;
 pub use self::withdrawals::Withdrawals;
 use super::CLASSIC_DATA;
 use super::binding::{Binding, OutgoingFrame};
@@ -137,7 +137,7 @@ pub struct OutputState {
     queued_at: Instant,
     /// Since when the port refuses the frame in each cycle.
     waits_since: Instant,
-    delivery: Delivery,
+    fate: FrameFate,
     /// Whether the port has refused the frame in this cycle.
     is_refused: bool,
     /// Whether the product has set the data in its last call.
@@ -173,15 +173,15 @@ impl OutputSlot<'_> {
     fn due(&self, election_timeout: Duration) -> Instant {
         let (Output { period, change_interval, .. }, state) = (self.output, &*self.state);
         let min_interval = change_interval.unwrap_or_default();
-        let interval = match state.delivery {
+        let interval = match state.fate {
             _ if !state.is_set => return NEVER,
-            Delivery::None => return Instant(0),
+            FrameFate::None => return Instant(0),
             _ if change_interval.is_some() && !state.is_sent => min_interval,
-            Delivery::Withdrawn => min_interval,
+            FrameFate::Withdrawn => min_interval,
             // A doubt can arise in each round, and must not flood the bus. A faster output is
             // repeated within the longest gap anyway.
-            Delivery::Doubtful => min_interval.max(Duration(election_timeout.0 / 2)),
-            Delivery::Queued => period,
+            FrameFate::Doubtful => min_interval.max(Duration(election_timeout.0 / 2)),
+            FrameFate::Queued => period,
         };
         state.queued_at + interval.min(period)
     }
@@ -194,7 +194,7 @@ impl OutputSlot<'_> {
         let now = binding.state().now;
         state.is_refused = result != ErrorCode::OK;
         if !state.is_refused {
-            (state.queued_at, state.delivery, state.is_sent) = (now, Delivery::Queued, true);
+            (state.queued_at, state.fate, state.is_sent) = (now, FrameFate::Queued, true);
             if self.output.live_input().is_some() {
                 binding.for_each_input(&mut |_, input| input.hear_own(address, data));
             }
@@ -239,11 +239,11 @@ pub(super) fn send_frames<'a>(binding: &mut impl Binding<'a>) -> Instant {
         return NEVER;
     }
     let (now, timeout) = (state.now, state.checks.settings.election_timeout);
-    let deliveries = Withdrawals::check(binding, lease.end());
+    let fates = Withdrawals::check(binding, lease.end());
     let (mut next, mut retry) = (NEVER, NEVER);
     binding.for_each_output(&mut |_, slot| {
-        if let Some(&delivery) = deliveries.get(usize::from(slot.output.address.bus)) {
-            slot.state.delivery = slot.state.delivery.min(delivery);
+        if let Some(&fate) = fates.get(usize::from(slot.output.address.bus)) {
+            slot.state.fate = slot.state.fate.min(fate);
         }
         next = next.min(slot.due(timeout));
     });

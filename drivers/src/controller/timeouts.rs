@@ -88,8 +88,8 @@ impl BoardTiming {
     }
 }
 
-/// Checks that the periodic outputs on the bus with this `number` do not exceed `bus_load`, in whole
-/// percent. The timeouts would leave the cluster too little time.
+/// Checks that the periodic outputs on the bus with this `number` do not exceed `bus_load`, in
+/// whole percent. The timeouts would leave the cluster too little time.
 ///
 /// # Errors
 /// The output at which they do.

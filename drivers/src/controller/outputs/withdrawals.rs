@@ -13,7 +13,7 @@ use crate::controller::binding::Binding;
 /// What has become of the last frame of an output. A later variant is more likely to have arrived.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 #[repr(u8)]
-pub(super) enum Delivery {
+pub(super) enum FrameFate {
     /// There was none.
     #[default]
     None,
@@ -48,25 +48,25 @@ impl Withdrawals {
     }
 
     /// Returns the best that can have become of the frames on each bus, since the last call.
-    pub(super) fn check<'a>(binding: &mut impl Binding<'a>, lease_end: Instant) -> [Delivery; BUSES] {
+    pub(super) fn check<'a>(binding: &mut impl Binding<'a>, lease_end: Instant) -> [FrameFate; BUSES] {
         let counts = [binding.withdrawals(0), binding.withdrawals(1)];
         let state = binding.state();
         let (expired, known) = (state.now + state.checks.lease_margin(), &mut state.withdrawals);
         let last_end = replace(&mut known.lease_end, lease_end);
-        let mut deliveries = [Delivery::Queued; BUSES];
+        let mut fates = [FrameFate::Queued; BUSES];
         // A renewal shows that the bus works again, so a repeated frame can leave.
         if lease_end != last_end {
             let [older, newer] = known.ends;
             known.ends = [newer, lease_end];
             if older.min(newer) <= expired {
-                deliveries = [Delivery::Doubtful; BUSES];
+                fates = [FrameFate::Doubtful; BUSES];
             }
         }
-        for ((delivery, count), last) in deliveries.iter_mut().zip(counts).zip(&mut known.counts) {
+        for ((fate, count), last) in fates.iter_mut().zip(counts).zip(&mut known.counts) {
             if let Some(count) = count {
-                *delivery = if replace(last, count) == count { Delivery::Queued } else { Delivery::Withdrawn };
+                *fate = if replace(last, count) == count { FrameFate::Queued } else { FrameFate::Withdrawn };
             }
         }
-        if last_end == Instant(0) { [Delivery::Withdrawn; BUSES] } else { deliveries }
+        if last_end == Instant(0) { [FrameFate::Withdrawn; BUSES] } else { fates }
     }
 }

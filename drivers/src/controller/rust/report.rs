@@ -36,8 +36,8 @@ pub enum Reason {
     Unlisted(u32),
     /// The product sets the output with this identifier to data of the wrong size.
     OutputSize(u32),
-    /// The product sends a frame that its bus cannot carry, or whose identifier is reserved, or that
-    /// of an output or an input.
+    /// The product sends a frame that its bus cannot carry, or whose identifier is reserved, or
+    /// that of an output or an input.
     InvalidFrame(u32),
     /// It is blank, and waits for the id of its machine.
     NoMachineId,

@@ -55,7 +55,7 @@ pub trait CanPort {
         0
     }
 
-    /// Returns how often it has withdrawn its waiting frames, as a [`SharedPort`](super::SharedPort)
+    /// Returns how often it has withdrawn its waiting frames, as [`SharedPort`](super::SharedPort)
     /// does. The counter wraps. A controller then sends its outputs again.
     ///
     /// With `None`, it does so whenever a frame may have expired. If the product sends frames with
