@@ -43,6 +43,7 @@ pub(crate) mod commands;
 pub(crate) mod cycle;
 pub(crate) mod error_code;
 mod error_text;
+mod gate;
 pub(crate) mod health;
 pub(crate) mod identifiers;
 pub(crate) mod inputs;

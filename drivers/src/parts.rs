@@ -1,7 +1,7 @@
 //! What the C library, the simulator and the macros need beyond the public API. This module may
 //! change in any version.
 
-pub use quoring_core::Late;
+pub use quoring_core::{EntryId, Late, Raft};
 pub use quoring_ring::Memory;
 
 pub use crate::engine::diagnosis::Symptoms;
@@ -15,7 +15,8 @@ pub use crate::sizes::{checked_entries, checked_ring, peers_of, usual_entries};
 pub mod controller {
     pub use crate::controller::binding::{Binding, BoundNode, CommandBinding, MaintenanceBinding, OutgoingFrame};
     pub use crate::controller::commands::{
-        CommandQueue, EncodedCommand, NoCommand, QueueCounters, QueuedFrame, forward_commands, report_oversized_command,
+        CommandLedger, CommandQueue, EncodedCommand, FrameDecoder, LedgerState, NoCommand, PendingFrame, QueueCounters,
+        QueuedFrame, StopCause, Turn, forward_commands, is_decision_over, report_oversized_command,
     };
     pub use crate::controller::cycle::{ControllerState, report_failure, step};
     pub use crate::controller::error_code::ErrorCode;

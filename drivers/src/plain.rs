@@ -18,6 +18,7 @@ mod node;
 mod applier;
 mod clock;
 mod diagnosis;
+mod for_controller;
 mod front_end;
 mod log_writer;
 pub(crate) mod memory;

@@ -54,19 +54,22 @@ typedef struct {
 
 /* ---- The state ------------------------------------------------------------------------------- */
 
-/* A queued frame takes this many bytes besides its data. */
-enum { QUORING_QUEUED_HEADER = 11 };
+/* A queued frame takes this many bytes besides its data, and this many words of 64 bits. */
+enum { QUORING_QUEUED_HEADER = 3, QUORING_PENDING_WORDS = 3 };
 
 typedef struct {
     uint8_t *rows;
+    uint64_t *pending;
     size_t capacity;
     bool (*is_repeat)(const void *command, size_t size); /* or NULL */
     /* The function of the port and that of the program, or NULL; and what to pass to them. */
     int (*add_filter)(uint8_t bus, uint32_t id, uint32_t mask, uint8_t flags, void (*on_overrun)(void));
     int (*add_exact_filter)(uint8_t bus, uint32_t id, uint8_t flags, void (*on_overrun)(void));
     void (*on_overrun)(void);
-    uint32_t counters[4];
+    uint32_t counters[7];
     bool has_filters;
+    uint8_t ignored_size;
+    uint16_t ignored_input;
 } quoring_queue_t;
 
 /* What the receive interrupts share with the loop. */
@@ -100,7 +103,8 @@ typedef struct {
     quoring_reason_t reason;
     quoring_warning_t warning;
     uint8_t pressed; /* the button that a maintenance tool has pressed */
-    uint64_t memory[60];
+    uint8_t stop;    /* the cause of the last stop */
+    uint64_t memory[88];
 } quoring_program_t;
 
 typedef struct {
@@ -133,6 +137,7 @@ int quoring_binding_drive_pin(quoring_binding_t *binding, struct quoring_pin *pi
 bool quoring_binding_is_on(quoring_binding_t *binding, const struct quoring_pin *pin);
 int quoring_binding_unfit(quoring_binding_t *binding);
 bool quoring_binding_submit(quoring_binding_t *binding, struct quoring_command *command, const void *bytes, size_t size);
+bool quoring_binding_submit_local(quoring_binding_t *binding, struct quoring_command *command, const void *bytes, size_t size);
 bool quoring_binding_read(quoring_binding_t *binding, struct quoring_command *command);
 int quoring_binding_send(quoring_binding_t *binding, uint8_t bus, const quoring_can_frame_t *frame, uint8_t flags,
                          uint64_t end_us);

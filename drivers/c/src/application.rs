@@ -2,9 +2,11 @@
 
 use core::cell::Cell;
 
+use quoring::parts::Raft;
 use quoring::plain::{PlainEntry, StateMachine, StateRefused};
 use quoring::state::{CommandContext, RESPONSE_LIMIT, Response};
 
+use crate::controller::BindingPointer;
 use crate::ffi::RawApp;
 use crate::node::Node;
 #[cfg(feature = "time")]
@@ -14,10 +16,14 @@ use crate::timer::Timer;
 pub struct Application {
     pub raw: RawApp,
     pub after_poll: Option<AfterPoll>,
+    /// The controller of the node, through which each entry is applied.
+    pub controller: Cell<Option<(ApplyFunction, BindingPointer)>>,
     pub entry: Cell<RawEntry>,
     #[cfg(feature = "time")]
     pub timer: Timer,
 }
+
+pub type ApplyFunction = fn(BindingPointer, &Application, &PlainEntry<'_>, &Raft<'_>) -> Response;
 
 /// The work of an addition after each poll.
 pub type AfterPoll = fn(&mut Node, &Application);

@@ -21,6 +21,7 @@ use quoring::parts::controller::{
 };
 
 use self::command_inputs::QueueCode;
+use self::commands::CommandState;
 use self::declarations::{address, address_of, input, receiver};
 use self::maintenance::MaintenanceCode;
 use self::setup::Refusal;
@@ -35,10 +36,10 @@ use crate::node::STOPPED;
 use crate::timeouts::RawFlashTiming;
 
 /// The size of `memory` in `quoring_program_t`.
-const MEMORY: usize = 480;
+const MEMORY: usize = 704;
 
 /// `quoring_tables_t`
-pub type Tables = RawTables<Parts, TimerState>;
+pub type Tables = RawTables<Parts, TimerState, CommandState>;
 
 /// A pointer to `quoring_binding_t`.
 pub type BindingPointer = Kept<RawBinding<Tables, RawProgram>>;
@@ -78,6 +79,7 @@ pub struct RawProgram {
     pub reason: RawReason,
     pub warning: CycleWarning,
     pub pressed: u8,
+    pub stop: u8,
     pub memory: Private,
     unused: [u8; MEMORY - size_of::<Private>()],
 }
@@ -85,8 +87,6 @@ pub struct RawProgram {
 /// The part of a program that only the library uses. It is valid as zeros.
 #[repr(C, align(8))]
 pub struct Private {
-    /// Whether the product has made a request since the start of `control`.
-    has_request: bool,
     refusal: Late<Refusal>,
     clock: RawClock,
     /// That of the board's own pin.
@@ -96,13 +96,14 @@ pub struct Private {
 
 /// The controller of a C program, during one call.
 pub struct CBinding {
+    pointer: BindingPointer,
     tables: &'static Tables,
     program: Shared<RawProgram>,
 }
 
 impl CBinding {
     fn new(raw: BindingPointer) -> Result<Self, Code> {
-        Ok(Self { tables: raw.tables()?, program: raw.program()? })
+        Ok(Self { pointer: raw, tables: raw.tables()?, program: raw.program()? })
     }
 
     const fn raw(&mut self) -> &mut RawProgram {
@@ -123,6 +124,7 @@ impl CBinding {
         };
         self.raw().warning = self.state().checks.warning();
         self.raw().reason = reason;
+        self.raw().stop = self.state().last_stop().map_or(0, |cause| cause as u8);
     }
 }
 

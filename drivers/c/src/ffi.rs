@@ -35,6 +35,14 @@ pub struct Out<T>(*mut T);
 #[repr(transparent)]
 pub struct Kept<T>(*mut T);
 
+impl<T> Clone for Kept<T> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<T> Copy for Kept<T> {}
+
 /// A pointer to space for a part of a configuration, valid for as long as that is used.
 #[repr(transparent)]
 #[derive(Clone, Copy)]

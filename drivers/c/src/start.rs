@@ -110,6 +110,7 @@ fn new_store(settings: &Settings, buffers: Slices<'static>) -> Result<Store, Cod
 
 fn new_application(config: &RawConfig) -> Application {
     Application {
+        controller: Cell::new(None),
         raw: config.app,
         after_poll: config.additions.time_code,
         entry: Cell::new(RawEntry::NONE),

@@ -1,38 +1,58 @@
-//! Which commands of the product a board submits, and how CAN frames of a tool become commands.
+//! The path of a command into the log. Each one is obeyed, or the product's stop command is.
+//!
+//! | a command of | goes through | and is lost if |
+//! |---|---|---|
+//! | a command input | the `ledger` of each board, and the leader's log | no leader appends it in time |
+//! | `control` | the leader's log, as one of its `decisions` | the term ends; the successor decides again |
+//! | a `Handle` or `submit_local` | the board's session | it gets no reply |
+//!
+//! A board that finds a lost frame or misses a reply owes the `stop`.
 
+mod admission;
+mod decisions;
 mod forward;
+mod ledger;
 mod queue;
+mod stop;
 
 use quoring_core::Duration;
 
-pub(super) use self::forward::FrameGate;
-pub use self::forward::{EncodedCommand, NoCommand, forward_commands};
-pub use self::queue::{CommandQueue, QueueCounters, QueuedFrame};
+pub(super) use self::decisions::Decisions;
+pub use self::decisions::{Turn, is_decision_over};
+pub use self::forward::forward_commands;
+pub use self::ledger::{CommandLedger, EncodedCommand, FrameDecoder, LedgerState, NoCommand};
+pub use self::queue::{CommandQueue, PendingFrame, QueueCounters, QueuedFrame};
+pub use self::stop::StopCause;
+pub(super) use self::stop::{StopState, submit_stop};
 use super::binding::Binding;
 use super::cycle::report_health;
 use super::health::Checks;
 
-/// A queued frame outlasts a failover.
-const FRAME_TIMEOUTS: u32 = 3;
-/// A shorter election timeout does not shorten the expiry of commands. They wait for erases, even
-/// if the heartbeats do not.
-const SHORTEST_EXPIRY: Duration = Duration::from_millis(200);
+/// A shorter election timeout does not shorten this time. Commands wait for erases, even if the
+/// heartbeats do not.
+const SHORTEST_COMMIT: Duration = Duration::from_millis(200);
+/// The expiry is at least this many commit times.
+const SHORTEST_EXPIRY: u32 = 3;
 
 impl Checks {
-    /// Returns the time within which a leader must accept a command of the product.
-    pub fn command_expiry(&self, wanted: Option<Duration>) -> Duration {
-        wanted.unwrap_or(self.settings.election_timeout.max(SHORTEST_EXPIRY))
+    /// Returns the time that a command may take with a working leader.
+    pub fn commit_time(&self) -> Duration {
+        self.settings.election_timeout.max(SHORTEST_COMMIT)
     }
 
-    /// Returns the same for a command of an operator, which outlasts a failover.
-    pub fn frame_expiry(&self, wanted: Option<Duration>) -> Duration {
-        wanted.unwrap_or(self.command_expiry(None).times(FRAME_TIMEOUTS))
+    /// Returns the time within which a leader must accept an operator's command. It outlasts a
+    /// failover.
+    pub fn command_expiry(&self) -> Duration {
+        (self.settings.longest_gap + self.commit_time()).max(self.commit_time().times(SHORTEST_EXPIRY))
     }
 }
 
-/// Makes the board unhealthy until its next reset, because the product has a command that can never
-/// be sent. It may be the one that switches an output off, and the product need not repeat it.
+/// Stops the machine, and makes the board unhealthy until its next reset, because the product has a
+/// command that can never be sent. It may be the one that switches an output off.
 pub fn report_oversized_command<'a>(binding: &mut impl Binding<'a>) {
-    binding.state().has_oversized_command = true;
+    let state = binding.state();
+    if !core::mem::replace(&mut state.has_oversized_command, true) {
+        state.owe_stop(StopCause::OversizedCommand);
+    }
     report_health(binding);
 }

@@ -1,21 +1,26 @@
 //! The order of a control cycle.
 //!
 //! ```text
-//! checks -> health -> poll the node -> commands -> control -> output frames -> pins -> maintenance
+//! checks -> health -> poll the node -> commands -> control -> gate -> frames -> pins -> maintenance
 //! ```
 //!
 //! The node gets the board's health before it is polled, so that no lease is extended while inputs
 //! are missing. The outputs come after the poll and `control`, so that they end with the newest
 //! lease.
 
-use quoring_core::{Instant, Role};
+use core::mem::take;
+
+use quoring_core::{Gate, Instant, Role};
 
 use super::binding::Binding;
-use super::commands::FrameGate;
+use super::commands::{self, Decisions, LedgerState, StopState};
 use super::error_code::ErrorCode;
+use super::gate::{self, GateState};
 use super::health::{CYCLE, Checks, CycleSettings, NEVER};
+use super::identifiers::FrameAddress;
 use super::maintenance::BoardReason;
 use super::outputs::{self, Withdrawals};
+use super::warning::WarningKind;
 use super::{inputs, pins};
 use crate::OutputLease;
 
@@ -42,7 +47,13 @@ pub struct ControllerState {
     pub(super) hides_lease: bool,
     /// What the board knows of the frames that its ports have withdrawn.
     pub withdrawals: Withdrawals,
-    pub(super) gate: FrameGate,
+    /// The frames that wait to be applied.
+    pub ledger: LedgerState,
+    pub(super) stop: StopState,
+    pub(super) decisions: Decisions,
+    pub(super) gate: GateState,
+    /// Whether the gate has opened after the last call of `control`.
+    has_opened: bool,
 }
 
 /// The life of a board's node.
@@ -65,7 +76,6 @@ impl ControllerState {
         state.checks.settings = settings;
         state.checks.started_at = now;
         state.checks.begin(now);
-        state.gate.drained_at = now;
         state
     }
 
@@ -77,6 +87,11 @@ impl ControllerState {
     /// Returns the start of the cycle, and after the poll of the node its end.
     pub const fn now(&self) -> Instant {
         self.now
+    }
+
+    /// Lets the next cycle follow at once, because the product has made a request to the node.
+    pub const fn note_request(&mut self) {
+        self.has_work = true;
     }
 
     /// Returns whether the node has started, and has not halted.
@@ -108,6 +123,8 @@ impl ControllerState {
             NodePhase::New => None,
             NodePhase::Blank => Some(BoardReason::NoId),
             NodePhase::Running if self.has_oversized_command => Some(BoardReason::OversizedCommand),
+            NodePhase::Running if self.stop.is_owed() => self.stop.cause.map(BoardReason::Stopping),
+            NodePhase::Running if self.gate.doubts_machine() => Some(BoardReason::OtherMachine),
             NodePhase::Running => {
                 self.checks.missing().or((self.has_passed == Some(false)).then_some(BoardReason::OwnCheck))
             }
@@ -130,6 +147,9 @@ pub fn step<'a>(binding: &mut impl Binding<'a>) -> Instant {
     check_command_bus(binding);
     report_health(binding);
 
+    if !binding.state().runs() {
+        binding.forward_commands();
+    }
     let mut next = NEVER;
     match binding.state().phase {
         NodePhase::New | NodePhase::Blank => start_node(binding),
@@ -159,10 +179,12 @@ pub(super) fn lease_end<'a>(binding: &mut impl Binding<'a>) -> Instant {
     binding.lease().map_or(Instant(0), |lease| lease.end())
 }
 
+/// A board without the bus of the command inputs would miss a STOP.
 fn check_command_bus<'a>(binding: &mut impl Binding<'a>) {
-    let has_fault = binding.state().checks.command_input.is_some_and(|input| binding.has_bus_fault(input.bus));
-    if !has_fault {
-        binding.state().checks.pass_command_bus();
+    if let Some(FrameAddress { id, bus, .. }) = binding.state().checks.command_input
+        && binding.has_bus_fault(bus)
+    {
+        binding.state().checks.miss(BoardReason::Input { id, bus, cause: WarningKind::NONE });
     }
     binding.with_node(|node, state| state.checks.check_isolation(node.raft()));
 }
@@ -174,11 +196,7 @@ pub(super) fn report_health<'a>(binding: &mut impl Binding<'a>) {
         state.has_led_with_inputs = is_leader && (state.has_led_with_inputs || !state.checks.lacks_input());
         let has_passed = state.has_passed == Some(true) && !state.has_oversized_command;
         let health = state.checks.health(has_passed, is_leader);
-        if health.has_job {
-            node.raft_mut().set_has_job(true);
-        } else {
-            node.raft_mut().set_degraded(health.is_degraded);
-        }
+        node.raft_mut().set_degraded(health.is_degraded);
         node.set_fit_until(health.until);
     });
 }
@@ -194,13 +212,18 @@ fn start_node<'a>(binding: &mut impl Binding<'a>) {
         if state.needs_commission {
             node.require_commission();
         }
+        node.set_gate(Gate::Settling);
+        state.ledger.start(node.raft(), state.checks.command_expiry());
         state.has_work = true;
     });
 }
 
 /// Polls the node, runs the product, and sends its frames. Returns the time of the next cycle.
 fn run_node<'a>(binding: &mut impl Binding<'a>, begin: Instant) -> Instant {
-    let next = match binding.poll_node() {
+    // The outputs need a call of `control` that knows that the board is active. A poll could start
+    // an erase before that.
+    let polled = if take(&mut binding.state().has_opened) { Ok(Instant(0)) } else { binding.poll_node() };
+    let next = match polled {
         Ok(next) => next,
         Err(halt) => {
             binding.state().phase = NodePhase::Failed(halt);
@@ -209,11 +232,18 @@ fn run_node<'a>(binding: &mut impl Binding<'a>, begin: Instant) -> Instant {
     };
     let polled = binding.now();
     binding.state().now = polled;
+    gate::follow_node(binding);
     binding.forward_commands();
+    commands::submit_stop(binding);
+    gate::begin_control(binding);
     let has_state = has_state(binding);
     if has_state {
         call_control(binding, polled);
     }
+    let has_opened = gate::end_control(binding);
+    let state = binding.state();
+    (state.has_opened, state.hides_lease) = (has_opened, state.hides_lease || has_opened);
+    state.has_work |= has_opened;
     let end = binding.now();
     let has_stalled = binding.state().checks.end(polled - begin, end - polled);
     if has_stalled {
@@ -233,9 +263,8 @@ fn call_control<'a>(binding: &mut impl Binding<'a>, now: Instant) {
     pins::begin_control(binding, now);
     inputs::begin_control(binding);
     outputs::begin_control(binding);
-    let has_request = binding.control(now);
+    binding.control(now);
     inputs::end_control(binding);
     let state = binding.state();
     state.has_passed = Some(!state.is_failing);
-    state.has_work |= has_request;
 }

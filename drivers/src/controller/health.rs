@@ -21,11 +21,8 @@ pub const EVENT_WARNING: Duration = Duration::from_millis(10_000);
 /// A board is healthy as soon as its fault clears, but a loose contact soon fails again. So other
 /// boards are preferred for this many election timeouts.
 const HOLDOFF_TIMEOUTS: u32 = 2;
-/// If the bus of the command inputs is cut, the followers report that within this many election
-/// timeouts of the leader, which then has no reason to hand over.
+/// An isolated leader must hear the bus of the command inputs within this many election timeouts.
 const COMMAND_BUS_TIMEOUTS: u32 = 2;
-/// A leader hands over within this many election timeouts after it has lost that bus.
-const JOB_TIMEOUTS: u32 = 5;
 
 pub(super) const NEVER: Instant = Instant(u64::MAX);
 
@@ -40,6 +37,10 @@ pub struct CycleSettings {
     pub election_timeout: Duration,
     /// The node's heartbeat interval.
     pub heartbeat_interval: Duration,
+    /// The longest time without an active board in a failover.
+    pub longest_gap: Duration,
+    /// Whether the product has named a stop command.
+    pub has_stop_command: bool,
     /// The longest time that the load of a pin takes to go off.
     pub release: Duration,
     /// That time for a pin that declares none.
@@ -66,8 +67,6 @@ pub(super) struct BoardHealth {
     pub(super) until: Instant,
     /// Whether the board should become active only if no better one is available.
     pub(super) is_degraded: bool,
-    /// Whether it is a standby that hears command frames which its leader misses.
-    pub(super) has_job: bool,
 }
 
 /// The results of this cycle's checks, and the history that they need.
@@ -94,13 +93,10 @@ pub struct Checks {
     ignored_end: Instant,
     progress: CommandFlow,
     entry_rate: EntryRate,
-    /// One of the command inputs, and when the board has last been connected to their bus.
+    /// One of the command inputs whose frames must not be lost.
     pub(super) command_input: Option<FrameAddress>,
-    command_bus_at: Instant,
     /// When the board last had an input on that bus, or did not lead in isolation.
     contact_at: Instant,
-    /// Until when a command frame that no leader has appended outweighs a penalty.
-    job_until: Instant,
     /// When the node last knew no leader.
     pub(super) leaderless_at: Instant,
     /// Since when the board misses fewer monitored inputs than its leader.
@@ -138,29 +134,12 @@ impl Checks {
         if raft.leader().is_none() {
             self.leaderless_at = self.now;
         }
-        if self.progress.has_stopped(raft, self.now, self.command_expiry(None)) {
+        if self.progress.has_stopped(raft, self.now, self.commit_time()) {
             self.miss(BoardReason::Blocked);
         }
         if let Some(value) = self.entry_rate.excess(raft, self.now).filter(|_| self.settings.has_wear) {
             self.warning.add(CycleWarning { value, kind: WarningKind::COMMAND_RATE, id: 0, bus: 0 });
         }
-    }
-
-    /// Notes that the board is connected to the bus of the command inputs, or has none. Otherwise
-    /// it would miss a STOP, so it yields to a board that is.
-    pub(super) fn pass_command_bus(&mut self) {
-        let outage = self.now - self.command_bus_at;
-        // If the bus is back for all boards, a standby may notice that before the leader does.
-        if self.command_bus_at > Instant(0) && outage > self.settings.election_timeout.times(COMMAND_BUS_TIMEOUTS) {
-            self.hold_off();
-        }
-        self.command_bus_at = self.now;
-    }
-
-    /// Notes that a command frame has waited too long. A leader without the bus yields only to a
-    /// board that reports no penalty, and a STOP must not wait until that has ended.
-    pub(super) fn note_late_frame(&mut self) {
-        self.job_until = self.now + self.settings.election_timeout.times(JOB_TIMEOUTS);
     }
 
     /// Checks that a STOP can reach a leader whose lease needs no messages.
@@ -238,22 +217,19 @@ impl Checks {
     /// checks.
     pub(super) fn health(&self, has_passed: bool, is_leader: bool) -> BoardHealth {
         let timeout = self.settings.election_timeout;
-        let without_commands = self.now - self.command_bus_at;
         let is_degraded = if is_leader {
             // If a device fails for all boards, the followers report it first, and the leader
             // stays.
             self.now >= self.monitored_end + Duration(timeout.0 / 2)
-                || without_commands > timeout.times(COMMAND_BUS_TIMEOUTS)
         } else {
             self.now >= self.monitored_end && !self.hears_more_than_leader()
                 || self.now < self.holdoff_until
-                || without_commands > Duration::ZERO
                 || self.awaits_live_value
         };
         // The output goes off before the lease ends, but must stay on until the inputs time out.
         let end = self.required_end + self.grace() + self.settings.release + self.lease_margin();
         let until = if has_passed && self.missing.is_none() { end } else { Instant(0) };
-        BoardHealth { until, is_degraded, has_job: !is_leader && !is_degraded && self.now < self.job_until }
+        BoardHealth { until, is_degraded }
     }
 
     /// Returns whether the leader should yield to this board, although it misses a monitored input.

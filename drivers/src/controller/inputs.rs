@@ -166,6 +166,13 @@ impl Input {
         self
     }
 
+    /// Returns whether it is a command input that would cause a stop in a gap of this length.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn expires_within(&self, gap: Duration) -> bool {
+        self.uses_command_fifo() && self.timeout != Duration::ZERO && self.timeout < gap
+    }
+
     /// Returns whether the identifier of a frame matches.
     #[doc(hidden)]
     #[inline]

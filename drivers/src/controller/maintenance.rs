@@ -8,6 +8,8 @@ mod machine_id;
 mod rules;
 mod silent_devices;
 
+use core::mem::replace;
+
 use quoring_core::{Duration, Instant, Members, NodeId, NodeSet, Role};
 use quoring_ports::{Clock, Link, PolledStore};
 use quoring_ring::{DEFAULT_CRC32C, continue_crc32c};
@@ -19,6 +21,7 @@ use self::rules::{BoardStatus, ButtonAction, MaintenanceActions, MaintenanceRule
 use self::silent_devices::LeaderReport;
 use super::BUSES;
 use super::binding::{Binding, MaintenanceBinding, OutgoingFrame};
+use super::commands::StopCause;
 use super::cycle::NodePhase;
 use super::error_code::ErrorCode;
 use super::identifiers::FrameAddress;
@@ -49,6 +52,9 @@ pub struct MaintenanceSettings {
 pub struct Maintenance {
     settings: MaintenanceSettings,
     is_id_loaded: bool,
+    has_noted_rescue: bool,
+    /// Whether the last cycle has had a stop as its reason.
+    was_stopping: bool,
     /// The request that makes the spares voters.
     adding: Option<Request>,
     /// When each [`Kind`] of frame is next due on each bus.
@@ -74,6 +80,8 @@ impl Maintenance {
         Self {
             settings,
             is_id_loaded: false,
+            has_noted_rescue: false,
+            was_stopping: false,
             adding: None,
             due: Default::default(),
             diagnosis: Diagnosis::new(),
@@ -111,6 +119,12 @@ impl Maintenance {
         // boards would seem silent, which permits ERASE.
         self.rules.hear(&board, inbox);
         let actions = self.rules.step(&board);
+        let state = binding.state();
+        state.gate.neighbors = self.rules.neighbors(&board);
+        // The board stays the only voter until the stop is applied, so a restart owes it again.
+        if actions.is_rescued && !replace(&mut self.has_noted_rescue, true) {
+            state.owe_stop(StopCause::Rescue);
+        }
         self.send_frames(binding, &board, actions.announce);
         self.compare_inputs(binding, &board, inbox);
         if let Some(machine) = actions.join {
@@ -156,7 +170,13 @@ impl Maintenance {
         {
             self.repeat(binding, board, Kind::Health, health_id + u32::from(board.id.get()), &health.encode());
         }
-        if let Some(reason) = binding.state().reason() {
+        let reason = binding.state().reason();
+        // A stop lasts only a moment, so its cause must not wait for the next period.
+        let is_stopping = matches!(reason, Some(BoardReason::Stopping(_)));
+        if !replace(&mut self.was_stopping, is_stopping) && is_stopping {
+            self.due[Kind::Reason as usize] = Default::default();
+        }
+        if let Some(reason) = reason {
             let (id, data) = MaintenanceFrame::encode_reason(health_id, board.id, reason);
             self.repeat(binding, board, Kind::Reason, id, &data);
         }
@@ -195,7 +215,7 @@ impl Maintenance {
             // The request waits for the spares. If it fails, a later cycle repeats it.
             if let Some(request) = self.adding {
                 self.adding = node.result(request).is_pending().then_some(request);
-            } else if actions.add_spares {
+            } else if actions.is_rescued && node.raft().leads().is_some() && !state.stop.is_owed() {
                 self.adding = node.set_members(Members::voters(self.settings.boards)).ok();
                 state.has_work |= self.adding.is_some();
             }

@@ -25,6 +25,7 @@ mod settings;
 mod setup_error;
 #[doc(hidden)]
 pub mod stm32;
+mod submissions;
 #[cfg(feature = "witness")]
 mod witness;
 
@@ -50,6 +51,7 @@ pub use self::settings::Settings;
 pub use self::setup_error::SetupError;
 #[cfg(feature = "witness")]
 pub use self::witness::{WitnessController, WitnessMemory};
+pub use super::commands::StopCause;
 pub use super::identifiers::EXTENDED;
 pub use super::inputs::Input;
 pub use super::outputs::Output;

@@ -2,7 +2,7 @@
 
 use core::task::{Poll, ready};
 
-use quoring_core::Snapshot;
+use quoring_core::{Raft, Response, Snapshot};
 use quoring_ports::{Clock, Link, PolledStore, Write};
 use quoring_ring::Expected;
 
@@ -27,7 +27,11 @@ pub(super) enum Copying {
 
 impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     /// Applies commands, and saves and restores snapshots.
-    pub(super) fn apply(&mut self, state: &mut impl StateMachine) -> Result<(), UpdateError> {
+    pub(super) fn apply<M: StateMachine>(
+        &mut self,
+        state: &mut M,
+        apply: &mut impl FnMut(&mut M, &PlainEntry<'_>, &Raft<'_>) -> Response,
+    ) -> Result<(), UpdateError> {
         #[cfg(feature = "typed")]
         self.applier.admit_only(&mut self.front, state.known_commands());
         while self.front.due.applier {
@@ -35,7 +39,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
             self.applier.follow_deadline(&mut self.front, || state.next_deadline())?;
             match self.copying {
                 Copying::None => {
-                    if self.step(state)?.is_pending() {
+                    if self.step(state, apply)?.is_pending() {
                         return Ok(());
                     }
                 }
@@ -55,7 +59,11 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
     }
 
     /// Does what the engine needs next; pending if that ends the turn.
-    fn step(&mut self, state: &mut impl StateMachine) -> Poll<Result<(), UpdateError>> {
+    fn step<M: StateMachine>(
+        &mut self,
+        state: &mut M,
+        apply: &mut impl FnMut(&mut M, &PlainEntry<'_>, &Raft<'_>) -> Response,
+    ) -> Poll<Result<(), UpdateError>> {
         let Self { front, applier, store, .. } = self;
         match applier.poll(front).map_err(UpdateError::Halted)? {
             None => front.due.applier = false,
@@ -66,7 +74,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
             Some(ApplierNeed::Apply) => {
                 #[cfg(feature = "typed")]
                 applier.check_command(front, state.known_commands()).map_err(UpdateError::Halted)?;
-                let response = state.apply(&PlainEntry::new(applier));
+                let response = apply(state, &PlainEntry::new(applier), &front.raft);
                 applier.finish(front, &response);
                 #[cfg(feature = "digests")]
                 if let Some(mut digest) = applier.begin_digest(&front.common) {
@@ -166,6 +174,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
         *offset += len;
         if len == 0 {
             applier.jump_to(front, restoring.snapshot().last);
+            self.restored = restoring.snapshot().last.index;
             self.copying = Copying::None;
             self.is_restoring = false;
         }

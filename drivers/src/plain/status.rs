@@ -7,24 +7,10 @@ use quoring_ports::{Clock, Link, PolledStore};
 
 use super::PlainNode;
 use crate::Halt;
-use crate::engine::Core;
 use crate::engine::health::{WaitReport, WaitReports, tolerates_failure};
 use crate::status::Watermarks;
 
 impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
-    /// Returns the core, for the controller.
-    pub(crate) const fn raft(&self) -> &Core<'a> {
-        &self.front.raft
-    }
-
-    pub(crate) const fn raft_mut(&mut self) -> &mut Core<'a> {
-        &mut self.front.raft
-    }
-
-    pub(crate) const fn has_open_requests(&self) -> bool {
-        self.front.requests.has_open()
-    }
-
     /// See [`crate::Node::lease_drops`].
     pub fn lease_drops(&self) -> u32 {
         self.front.raft.lease_drops(self.front.clock.now())

@@ -144,12 +144,12 @@ impl<S: TypedState, const BYTES: usize> Replica<S, BYTES> {
     #[cfg(feature = "controller")]
     #[cfg_attr(not(feature = "versions"), expect(unused_variables))]
     pub(crate) fn encode_for<'b>(
-        node: &PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
+        raft: &quoring_core::Raft<'_>,
         command: &S::Command,
         space: &'b mut [u8],
     ) -> Result<&'b [u8], Error> {
         #[cfg(feature = "versions")]
-        command::check_version::<S>(command, node.command_version())?;
+        command::check_version::<S>(command, raft.log_state().capabilities().command_version())?;
         command::encode_for_node::<S, BYTES>(command, space)
     }
 

@@ -42,6 +42,14 @@ pub(super) fn reason_texts(reason: Reason) -> (String, String) {
             "has had a command that is too large to send".into(),
             "Install firmware with a larger message size or smaller commands.",
         ),
+        Reason::Stopping(cause) => {
+            let (cause, fix) = cause_and_fix(&cause.to_string(), "correct that in its firmware");
+            return (format!("stops the machine because {cause}"), fix);
+        }
+        Reason::OtherMachine => (
+            "hears a board of another machine".into(),
+            "Unplug the boards from the other machine, and hold ERASE on each.",
+        ),
         Reason::NoId => (
             "waits for the id of the machine".into(),
             "In a new machine, hold BEGIN on board 0. Otherwise check that it hears the other boards.",

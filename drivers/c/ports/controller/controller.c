@@ -85,6 +85,7 @@ void quoring_add_command_input(quoring_command_input_t *input)
     input->own.kind = QUORING_SLOT_COMMAND;
     list(&qctl.binding.tables.command_inputs, input, &input->own.next);
     qctl_queue.queue.rows = qctl_queue.rows;
+    qctl_queue.queue.pending = qctl_queue.pending;
     qctl_queue.queue.capacity = QUORING_QUEUED_FRAMES;
     qctl_queue.queue.add_filter = quoring_port_command_filter;
     qctl_queue.queue.on_overrun = note_overrun;
@@ -167,6 +168,8 @@ quoring_reason_t quoring_controller_reason(void) { return qctl.binding.program.r
 
 quoring_warning_t quoring_controller_warning(void) { return qctl.binding.program.warning; }
 
+int quoring_controller_last_stop(void) { return qctl.binding.program.stop; }
+
 void quoring_controller_waits_for(char *text, size_t size) { quoring_binding_waits_for(&qctl.binding, text, size); }
 
 /* ---- In `control` ---------------------------------------------------------------------------- */
@@ -190,6 +193,11 @@ void quoring_controller_unfit(void) { quoring_binding_unfit(&qctl.binding); }
 bool quoring_controller_submit(quoring_command_t *command, const void *bytes, size_t size)
 {
     return quoring_binding_submit(&qctl.binding, command, bytes, size);
+}
+
+bool quoring_controller_submit_local(quoring_command_t *command, const void *bytes, size_t size)
+{
+    return quoring_binding_submit_local(&qctl.binding, command, bytes, size);
 }
 
 bool quoring_controller_read(quoring_command_t *command) { return quoring_binding_read(&qctl.binding, command); }

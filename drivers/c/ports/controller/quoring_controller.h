@@ -192,23 +192,24 @@ void quoring_omit_stop_command(void);
  * Add the command inputs before quoring_controller_open().
  *
  * The leader turns each frame of a command input into a command, even while no board is healthy.
- * Frames take effect at most once, and in bus order. The next leader handles the frames that arrive
- * during a failover. A frame is lost if the leader misses it or fails just then, so the tool must
- * check the effect. Each command wears the flash. So for a keypad that repeats its frame, add a
- * filter, and use a plain input for a sensor. Of two buses, a board that loses that of the command
- * inputs yields to a board that has it. */
+ * Frames take effect at most once, and in bus order, also in a failover. If one is lost, the
+ * controller applies the stop command. Each command wears the flash. So for a keypad that repeats
+ * its frame, add a filter, and use a plain input for a sensor. Of two buses, a board that loses that
+ * of the command inputs is unhealthy. */
 
-/* The queue length. While it is three quarters full of frames waiting for a leader, a new frame
- * replaces the oldest. To change it, define a power of two in all source files. */
+/* The queue length. Seven eighths of it hold the frames that wait to be applied, and consecutive
+ * equal commands share a place. To change it, define a power of two from 4 in all source files. */
 #ifndef QUORING_QUEUED_FRAMES
-#define QUORING_QUEUED_FRAMES 16
+#define QUORING_QUEUED_FRAMES 32
 #endif
 
 typedef struct quoring_command_input {
     uint32_t id;
     uint8_t size, flags, bus; /* as for an input. All command inputs must be on the same bus */
     uint8_t tag;              /* unless 0, `apply` gets this byte before the `size` data bytes */
-    uint32_t within_us;       /* a leader accepts it within this time, or never; 0 for three election timeouts, but at least 600 ms */
+    /* How long a frame waits for a leader: at least three election timeouts, unless it may be lost.
+     * With 0, it waits for four, or a little longer if they are shorter than 200 ms. */
+    uint32_t within_us;
     /* A lost frame is harmless, as for a backlight, and causes no stop. The frames do not use the
      * command FIFO, so they can change places with other commands. */
     bool may_be_lost;
@@ -232,9 +233,9 @@ void quoring_add_repeat_filter(bool (*is_repeat)(const void *command, size_t siz
  * function, which quoring_controller_open() calls for each identifier. `mask` has the bits to
  * compare.
  *
- * The port keeps the newest frame in an overrun, and calls `on_overrun`. That causes
- * QUORING_WARNING_DROPPED_COMMAND for one of the command inputs. It must deliver the command frames
- * in bus order, and each one before any frame that followed it on the bus. */
+ * The port keeps the newest frame in an overrun, and calls `on_overrun`. That stops the machine,
+ * if the board leads then or soon after. The port must deliver the command frames in bus order, and
+ * each one before any frame that followed it on the bus. */
 int quoring_port_command_filter(uint8_t bus, uint32_t id, uint32_t mask, uint8_t flags, void (*on_overrun)(void));
 
 /* Sets up that FIFO with another function instead, after you have added all command inputs. Returns
@@ -304,7 +305,7 @@ void quoring_controller_unfit(void);
 
 /* A slot for one command at a time. */
 typedef struct quoring_command {
-    uint32_t within_us; /* a leader accepts it within this time, or never; 0 for the election timeout, but at least 200 ms */
+    uint32_t within_us; /* for quoring_controller_submit_local(), as for a command input */
 
     bool has_ended; /* for one call of `control`; the next fields then contain the outcome */
     int result;     /* QUORING_OK, or why it had no effect; QUORING_E_UNKNOWN if unsure */
@@ -313,22 +314,29 @@ typedef struct quoring_command {
 
     struct {
         struct quoring_command *next;
-        quoring_request_t request;
+        uint64_t state[4];
     } own;
 } quoring_command_t;
 
-/* Submits these bytes, unless the slot's previous command is still in flight. Returns whether it
- * submitted them. So call it in each cycle until the state is what you want. A failed command is
- * not retried. Up to `requests` commands, by default 4, can be in flight. Do not submit a frame
- * that all boards receive: their copies arrive in any order. Use a command input.
+/* Submits a decision: a command that follows from the state and the inputs. Returns whether it has.
+ * Call it in each cycle until the state is what you want, whether or not this board drives: a new
+ * leader decides before it drives. Only the leader decides, so on a standby this returns false. A
+ * decision takes effect at most once, and a successor decides again from its own state. Commands
+ * that share a slot take turns. For an event on the bus, use a command input.
  *
- * A command above quoring_command_limit() is not submitted. It makes the board unhealthy until its
- * next reset, so that no output stays on for lack of it.
+ * A command above quoring_command_limit() is not submitted. It stops the machine, and makes the
+ * board unhealthy until its next reset.
  *
  * While a board misses a required input, its commands expire at once, because its data is stale.
  * Only a leader that has lost the input since its election can still record the fault. To record it
  * on any board, call quoring_submit_within(). */
 bool quoring_controller_submit(quoring_command_t *command, const void *bytes, size_t size);
+
+/* Submits a command that only this board knows of, such as that of its own STOP button or its own
+ * fault. It works on any board, and takes effect at most once. If it gets no reply, the board
+ * applies the stop command, unless another board has kept the machine running. Up to `requests`
+ * such commands and reads, by default 4, can be in flight. */
+bool quoring_controller_submit_local(quoring_command_t *command, const void *bytes, size_t size);
 
 /* The same for quoring_read(): if it ends with QUORING_OK, the state is up to date. */
 bool quoring_controller_read(quoring_command_t *command);
@@ -434,12 +442,27 @@ enum {
     QUORING_REASON_NO_ID,   /* it is blank, and waits for its machine id */
     QUORING_REASON_ERROR,   /* its node has not started or has halted, with `error` */
     QUORING_REASON_BLOCKED, /* it cannot get commands applied, because logs are full */
-    QUORING_REASON_OVERSIZED_COMMAND /* `control` has submitted a command that is too large */
+    QUORING_REASON_OVERSIZED_COMMAND, /* `control` has submitted a command that is too large */
+    QUORING_REASON_STOPPING,          /* it waits until the stop command is applied */
+    QUORING_REASON_OTHER_MACHINE      /* it hears a board of another machine, and has not seen its own run */
 };
 
 /* Returns the reason as of the last cycle: its `kind`, and the fields named above. For an input,
  * `cause` is the QUORING_WARNING_... that explains it, if any. Maintenance sends the reason too. */
 quoring_reason_t quoring_controller_reason(void);
+
+/* Why a board applies the stop command. The codes are stable. */
+enum {
+    QUORING_STOP_NONE,
+    QUORING_STOP_LOST_FRAME,         /* it has heard a command frame that did not take effect */
+    QUORING_STOP_OVERRUN,            /* its command FIFO has overrun, and it led then or soon after */
+    QUORING_STOP_UNANSWERED_COMMAND, /* quoring_controller_submit_local() has got no reply */
+    QUORING_STOP_RESCUE,             /* it has rescued the machine, so its state may lack a STOP */
+    QUORING_STOP_OVERSIZED_COMMAND   /* a command was too large to be sent */
+};
+
+/* Returns the cause of this board's last stop since its start. */
+int quoring_controller_last_stop(void);
 
 /* Mistakes and faults that do not stop the controller. The codes are stable. */
 enum {
@@ -449,7 +472,7 @@ enum {
     QUORING_WARNING_SLOW_CONTROL,    /* `control` has taken `value` microseconds, more than a cycle */
     QUORING_WARNING_SHORT_FRAME,     /* the frames of the input `id` have only `value` bytes */
     QUORING_WARNING_SHORT_TIMEOUT,   /* they arrive every `value` microseconds, after their timeout */
-    QUORING_WARNING_DROPPED_COMMAND, /* a frame of command input `id` expired or overflowed */
+    QUORING_WARNING_DROPPED_COMMAND, /* a frame of command input `id` has not become a command */
     QUORING_WARNING_SILENT_DEVICE,   /* the monitored input `id` is missing */
     QUORING_WARNING_NO_SIZE,         /* the frame `id` has data, but its `size` is 0 */
     QUORING_WARNING_COMMAND_RATE,    /* `value` log entries per minute soon wear out the flash */
@@ -476,6 +499,7 @@ typedef struct {
 
 typedef struct {
     quoring_queue_t queue;
+    uint64_t pending[QUORING_QUEUED_FRAMES * QUORING_PENDING_WORDS];
     uint8_t rows[QUORING_QUEUED_FRAMES * (QUORING_QUEUED_HEADER + QUORING_DATA_BYTES)];
 } qctl_queue_t;
 

@@ -1,26 +1,30 @@
 //! `quoring_command_input_t`. Only [`link`] names this code.
 
+use quoring::parts::Raft;
 use quoring::parts::controller::{
-    Binding, CommandBinding, EncodedCommand, FrameAddress, Input, NoCommand, QueuedFrame, ReceivedFrame, WarningKind,
-    forward_commands,
+    Binding, CommandBinding, CommandLedger, EncodedCommand, FrameAddress, FrameDecoder, Input, NoCommand, QueuedFrame,
+    ReceivedFrame, WarningKind, forward_commands,
 };
+use quoring::plain::PlainEntry;
 
 use super::declarations::{self, flags};
-use super::setup::{Refusal, command_limit};
+use super::setup::{Refusal, command_limit, cycle_settings};
 use super::{BindingPointer, CBinding, Tables};
 use crate::code::{Code, require};
 use crate::ffi::binding::RawQueue;
 use crate::ffi::slots::CInput;
+use crate::node::Node;
 
 /// The functions through which a controller reaches its command inputs.
 pub(super) struct QueueCode {
     pub(super) open: fn(&mut CBinding) -> Result<(), Refusal>,
     pub(super) hear: fn(&Tables, &ReceivedFrame<'_>),
+    pub(super) note_entry: fn(&mut CBinding, &Raft<'_>, &PlainEntry<'_>),
     pub(super) forward: fn(&mut CBinding),
 }
 
 pub fn link(raw: BindingPointer) -> Result<(), Code> {
-    raw.tables().map(|tables| tables.parts.queue.set(Some(&QueueCode { open, hear, forward })))
+    raw.tables().map(|tables| tables.parts.queue.set(Some(&QueueCode { open, hear, note_entry, forward })))
 }
 
 pub fn add_fifo(raw: BindingPointer) -> Result<(), Code> {
@@ -52,12 +56,16 @@ fn add_filters(tables: &Tables, add: &dyn Fn(&RawQueue, FrameAddress, u32) -> Co
     Ok(())
 }
 
-/// Checks the size of each command, and gives the frames the port's second FIFO.
+/// Checks the size and the expiry of each command, and gives the frames the port's second FIFO.
 fn open(binding: &mut CBinding) -> Result<(), Refusal> {
     let tables = binding.tables;
     let limit = command_limit(binding);
     if let Some(input) = tables.command_inputs().find(|input| command_size(input) > limit) {
         return Err(Refusal::CommandSize(declarations::address_of(input.frame)));
+    }
+    let gap = cycle_settings(binding).map_err(Refusal::Config)?.longest_gap;
+    if let Some(input) = tables.command_inputs().find(|input| declarations::input(input).expires_within(gap)) {
+        return Err(Refusal::Expiry(declarations::address_of(input.frame)));
     }
     if tables.queue.get().is_some_and(|queue| queue.has_filters.get() == 0) {
         let added =
@@ -78,39 +86,78 @@ fn hear(tables: &Tables, frame: &ReceivedFrame<'_>) {
     }
 }
 
+fn note_entry(binding: &mut CBinding, raft: &Raft<'_>, entry: &PlainEntry<'_>) {
+    with_ledger(binding, &mut |ledger| ledger.note_entry(raft, entry));
+}
+
 fn forward(binding: &mut CBinding) {
-    let Some(queue) = binding.tables.command_queue() else { return };
-    // A port without an interrupt has passed on its frames during the poll of the node.
-    binding.state().note_drained(queue);
+    let tables = binding.tables;
+    let Some((queue, raw)) = tables.command_queue().zip(tables.queue.get()) else { return };
     forward_commands(binding, queue);
+    if let (size @ 1.., Some(input)) =
+        (raw.ignored_size.take(), tables.command_inputs().nth(raw.ignored_input.get().into()))
+    {
+        binding.state().checks.note_ignored(declarations::address_of(input.frame), WarningKind::NO_SIZE, size);
+    }
+}
+
+/// The product's filter may call the controller, so `access` gets a copy of the ledger's state.
+fn with_ledger(binding: &mut CBinding, access: &mut dyn FnMut(&mut CommandLedger<'_>)) {
+    let Some(queue) = binding.tables.command_queue() else { return };
+    let (mut state, now) = (binding.state().ledger, binding.state().now());
+    access(&mut CommandLedger { state: &mut state, queue, decoder: &ByteDecoder(binding.tables), now });
+    binding.state().ledger = state;
 }
 
 impl CommandBinding<'static> for CBinding {
-    fn has_backlog(&mut self) -> bool {
-        false
+    fn with_ledger<R>(&mut self, access: impl FnOnce(&mut Node, &mut CommandLedger<'_>) -> R) -> Option<R> {
+        let handle = self.raw().node.get().ok()?;
+        let (mut access, mut result) = (Some(access), None);
+        with_ledger(self, &mut |ledger| {
+            result = access.take().and_then(|access| handle.enter(|node| Ok(access(node, ledger))).ok());
+        });
+        result
     }
+}
 
-    fn command_input(&mut self, number: usize) -> Option<Input> {
-        self.tables.command_inputs().nth(number).as_ref().map(declarations::input)
-    }
+/// A command is the tag, unless that is 0, and the first `size` bytes of the frame.
+struct ByteDecoder(&'static Tables);
 
-    /// A command is the tag, unless that is 0, and the first `size` bytes of the frame.
-    fn encode(&mut self, frame: &QueuedFrame, command: &mut EncodedCommand) -> Result<(), NoCommand> {
-        let input = self.tables.command_inputs().nth(frame.input).ok_or(NoCommand::Ignored)?;
-        if let (0, size @ 1..) = (input.frame.size.get(), frame.data().len() as u8) {
-            self.state().checks.note_ignored(declarations::address_of(input.frame), WarningKind::NO_SIZE, size);
-        }
+impl ByteDecoder {
+    fn write(&self, frame: &QueuedFrame, command: &mut EncodedCommand) -> Option<CInput> {
+        let input = self.0.command_inputs().nth(frame.input)?;
         let bytes = Some(input.tag()).filter(|&tag| tag != 0).into_iter().chain(frame.data().iter().copied());
         command.bytes.iter_mut().zip(bytes).for_each(|(to, from)| *to = from);
         command.size = command_size(&input);
+        Some(input)
+    }
+}
+
+impl FrameDecoder for ByteDecoder {
+    fn command_input(&self, number: usize) -> Option<Input> {
+        self.0.command_inputs().nth(number).as_ref().map(declarations::input)
+    }
+
+    fn encode(&self, _: &Raft<'_>, frame: &QueuedFrame, command: &mut EncodedCommand) -> Result<(), NoCommand> {
+        let input = self.write(frame, command).ok_or(NoCommand::Ignored)?;
+        if let (0, size @ 1.., Some(queue)) = (input.frame.size.get(), frame.data().len() as u8, self.0.queue.get()) {
+            queue.ignored_size.set(size);
+            queue.ignored_input.set(frame.input as u16);
+        }
         Ok(())
     }
 
-    fn has_repeat_filter(&mut self) -> bool {
-        self.tables.queue.get().is_some_and(RawQueue::has_repeat_filter)
+    fn has_repeat_filter(&self) -> bool {
+        self.0.queue.get().is_some_and(RawQueue::has_repeat_filter)
     }
 
-    fn is_repeat(&mut self, _: &QueuedFrame, command: &[u8]) -> bool {
-        self.tables.queue.get().is_some_and(|queue| queue.is_repeat(command))
+    fn is_repeat(&self, frame: &QueuedFrame) -> bool {
+        let Some(queue) = self.0.queue.get().filter(|queue| queue.has_repeat_filter()) else { return false };
+        let mut command = EncodedCommand::EMPTY;
+        self.write(frame, &mut command).is_some() && queue.is_repeat(command.as_bytes())
+    }
+
+    fn is_stop(&self, _: &Raft<'_>, command: &[u8]) -> bool {
+        self.0.stop_command() == Some(command)
     }
 }

@@ -2,15 +2,18 @@
 
 use core::sync::atomic::Ordering::Relaxed;
 
-use quoring::parts::Late;
 use quoring::parts::controller::{
     Binding, ControllerState, ErrorCode, InputSlot, OutgoingFrame, OutputSlot, Pin, PinState,
 };
+use quoring::parts::{EntryId, Late, Raft};
+use quoring::plain::{PlainEntry, Request, StateMachine};
+use quoring::state::Response;
 use quoring::status::Cause;
 use quoring::transport::redundant::Side;
 use quoring::{Instant, OutputLease};
 
-use super::{CBinding, commands, declarations};
+use super::{BindingPointer, CBinding, commands, declarations};
+use crate::application::Application;
 use crate::code::Code;
 use crate::devices::{BoardClock, Store};
 use crate::ffi::{FD, RawCanFrame};
@@ -37,6 +40,9 @@ impl Binding<'static> for CBinding {
         let (start, config, mut node) = (self.raw().start, self.raw().config, NodeHandle::NONE);
         let result = start.run(&mut node, board, config);
         self.raw().node = node;
+        if let Ok(node) = node.get() {
+            node.app.controller.set(Some((apply, self.pointer)));
+        }
         Ok(result.check()?)
     }
 
@@ -92,8 +98,11 @@ impl Binding<'static> for CBinding {
         self.board().and_then(|board| board.feed_watchdog.run());
     }
 
-    /// The port calls the listener.
-    fn receive(&mut self) {}
+    /// The port calls the listener: in its interrupt, or else in each poll of the node.
+    fn receive(&mut self) {
+        let state = self.state();
+        state.ledger.note_drained(state.now());
+    }
 
     fn for_each_input(&mut self, visit: &mut dyn FnMut(&mut ControllerState, &mut InputSlot<'_>)) {
         let tables = self.tables;
@@ -129,20 +138,23 @@ impl Binding<'static> for CBinding {
         }
     }
 
-    fn control(&mut self, now: Instant) -> bool {
+    fn control(&mut self, now: Instant) {
         commands::collect_results(self);
         if let Some(code) = self.tables.parts.timers.get() {
             (code.update)(self);
         }
         self.publish();
-        self.raw().memory.has_request = false;
         let control = self.raw().control;
         control.run(now.0);
         // The product writes to a structure, which leaves no trace. So each output counts as set.
         for raw in self.tables.outputs() {
             raw.update(|state, data| OutputSlot { output: declarations::output(&raw), state, data }.set(raw.data()));
         }
-        self.raw().memory.has_request
+    }
+
+    fn submit_stop(&mut self) -> Option<Request> {
+        let command = self.tables.stop_command()?;
+        self.with_node(|node, _| node.submit(command).ok())?
     }
 
     fn find_machine(&mut self) {
@@ -162,6 +174,17 @@ impl Binding<'static> for CBinding {
             (code.forward)(self);
         }
     }
+}
+
+/// Applies an entry, and shows it to the ledger and the command slots.
+fn apply(raw: BindingPointer, mut app: &Application, entry: &PlainEntry<'_>, raft: &Raft<'_>) -> Response {
+    let Ok(mut binding) = CBinding::new(raw) else { return app.apply(entry) };
+    if let Some(code) = binding.tables.parts.queue.get() {
+        (code.note_entry)(&mut binding, raft, entry);
+    }
+    let response = app.apply(entry);
+    commands::note_applied(binding.tables, EntryId { term: entry.term(), index: entry.context().index() }, &response);
+    response
 }
 
 impl From<Code> for ErrorCode {

@@ -17,6 +17,10 @@ use crate::ffi::binding::RawBoard;
 use crate::settings::set_timeouts;
 use crate::timeouts::set_derived;
 
+/// A program need not tell the timing of its flash and its link. With timeouts that suit them, a
+/// failover takes about this many election timeouts at most.
+const GAP_TIMEOUTS: u32 = 3;
+
 /// Why a controller does not open.
 #[derive(Clone, Copy)]
 pub(super) enum Refusal {
@@ -36,6 +40,8 @@ pub(super) enum Refusal {
     SharedMatch,
     /// The commands of this command input exceed the node's limit.
     CommandSize(FrameAddress),
+    /// The frames of this command input would expire in a failover.
+    Expiry(FrameAddress),
     CommandFifo(Code),
     Timer(Code),
     /// The timeouts are not set, and cannot be derived.
@@ -53,6 +59,7 @@ impl Refusal {
             Self::Config(code) | Self::CommandFifo(code) | Self::Timer(code) => code,
             Self::Declaration(Mistake::Frame(_)) | Self::CommandSize(_) | Self::StopSize => Code::E_TOO_LARGE,
             Self::Declaration(Mistake::Period(_) | Mistake::Timeout(_))
+            | Self::Expiry(_)
             | Self::NoDrift
             | Self::NoRelease
             | Self::NoTimeout => Code::E_TIMEOUTS,
@@ -173,6 +180,8 @@ pub(super) fn cycle_settings(binding: &mut CBinding) -> Result<CycleSettings, Co
     Ok(CycleSettings {
         election_timeout: node.election_timeout,
         heartbeat_interval: node.heartbeat_interval,
+        longest_gap: node.election_timeout.times(GAP_TIMEOUTS),
+        has_stop_command: binding.tables.stop_command().is_some(),
         release: micros(longest_release(binding.tables, board)),
         default_release: micros(board.release_us),
         drift_ppm: config.lease_drift_ppm,

@@ -24,7 +24,13 @@ pub fn waits_for(raw: BindingPointer, bytes: Out<u8>, size: usize) -> Result<(),
     if !sentence.is_empty() && warning.kind != WarningKind::NONE {
         sentence.tell(text!(c"; "))?;
     }
-    tell(&mut sentence, warning_text(warning.kind), warning)
+    tell(&mut sentence, warning_text(warning.kind), warning)?;
+    let Some(cause) = binding.state().last_stop() else { return Ok(()) };
+    if !sentence.is_empty() {
+        sentence.tell(text!(c"; "))?;
+    }
+    sentence.tell(text!(c"this board has stopped the machine because "))?;
+    sentence.tell(cause.text())
 }
 
 pub fn warning(raw: BindingPointer, bytes: Out<u8>, size: usize) -> Result<(), Code> {
@@ -65,6 +71,10 @@ fn reason_text(binding: &mut CBinding, reason: BoardReason) -> Text {
             c"a command was above quoring_command_limit(), so the board is unhealthy until its next reset: raise `frame` \
               on all nodes"
         ),
+        BoardReason::Stopping(_) => text!(c"this board waits until the stop command is applied"),
+        BoardReason::OtherMachine => {
+            text!(c"boards of two machines are on the bus: unplug those from the other machine, and hold ERASE on each")
+        }
         BoardReason::Error(_) | BoardReason::Unknown(_) => Code(binding.raw().reason.error).text(),
     };
     about(template, id, bus)
@@ -73,6 +83,13 @@ fn reason_text(binding: &mut CBinding, reason: BoardReason) -> Text {
 fn refusal_text(refusal: Refusal) -> Text {
     let template = match refusal {
         Refusal::Declaration(mistake) => return mistake_text(mistake),
+        Refusal::Expiry(FrameAddress { id, bus, .. }) => {
+            let template = text!(
+                c"a failover would lose the frames @: set `within_us` to 0 or at least three election timeouts, or \
+                  set `may_be_lost`"
+            );
+            return about(template, id, bus);
+        }
         Refusal::CommandSize(FrameAddress { id, bus, .. }) => {
             let template =
                 text!(c"the command input @ has commands above quoring_command_limit(): raise `frame` on all nodes");
@@ -182,7 +199,7 @@ const fn warning_text(kind: WarningKind) -> &'static CStr {
         }
         WarningKind::NO_SIZE => text!(c"the data of the frame @ is ignored, because its `size` is 0: set that"),
         WarningKind::DROPPED_COMMAND => {
-            text!(c"a frame @ has found no leader within `within_us`, or no space in the queue: repeat that command")
+            text!(c"a frame @ has not become a command: repeat it")
         }
         WarningKind::SILENT_DEVICE => {
             text!(c"the monitored input @ is missing: check that device, and the cable to it")

@@ -6,7 +6,7 @@ use core::sync::atomic::{AtomicBool, AtomicU8};
 use core::{iter, slice};
 
 use quoring::parts::Late;
-use quoring::parts::controller::{CommandQueue, Maintenance, MaintenanceInbox, QueueCounters};
+use quoring::parts::controller::{CommandQueue, Maintenance, MaintenanceInbox, PendingFrame, QueueCounters};
 
 use super::callbacks::call;
 use super::slots::{CInput, COutput, DriveFunction, FrameLink, Link, Opaque, RawCommand, RawPin, RawTimer};
@@ -44,17 +44,18 @@ impl<T> Shared<T> {
     }
 }
 
-/// `quoring_tables_t`. `Parts` is the code of the optional parts, and `Timer` the state of a timer.
-/// An interrupt reads nothing but `is_open` until that is set, and the lists are complete by then.
+/// `quoring_tables_t`. `Parts` is the code of the optional parts, and the other two parameters are
+/// the states of those slots. An interrupt reads nothing but `is_open` until that is set, and the
+/// lists are complete by then.
 #[repr(C)]
-pub struct RawTables<Parts, Timer: 'static> {
+pub struct RawTables<Parts, Timer: 'static, Command: 'static> {
     pub(super) inputs: FrameLink,
     pub(super) command_inputs: FrameLink,
     pub(super) outputs: FrameLink,
     pub(super) pins: Link<RawPin>,
     pub(super) timers: Link<RawTimer<Timer>>,
     /// The commands that are in flight or have just ended.
-    pub commands: Link<RawCommand>,
+    pub commands: Link<RawCommand<Command>>,
     pub queue: Link<RawQueue>,
     pub parts: Parts,
     pub(super) stop_command: Cell<*const u8>,
@@ -69,7 +70,7 @@ pub struct RawTables<Parts, Timer: 'static> {
     pub maintenance: Opaque<Late<Maintenance>, 45>,
 }
 
-impl<Parts, Timer> RawTables<Parts, Timer> {
+impl<Parts, Timer, Command> RawTables<Parts, Timer, Command> {
     /// Returns `QUORING_DATA_BYTES`, if any list has an item.
     pub const fn width(&self) -> usize {
         self.data_bytes.get() as usize
@@ -90,11 +91,11 @@ impl<Parts, Timer> RawTables<Parts, Timer> {
         unsafe { self.outputs.outputs(self.width()) }
     }
 
-    pub fn pins(&self) -> impl Iterator<Item = &'static RawPin> + use<Parts, Timer> {
+    pub fn pins(&self) -> impl Iterator<Item = &'static RawPin> + use<Parts, Timer, Command> {
         iter::successors(self.pins.get(), |pin| pin.own.next.get())
     }
 
-    pub fn timers(&self) -> impl Iterator<Item = &'static RawTimer<Timer>> + use<Parts, Timer> {
+    pub fn timers(&self) -> impl Iterator<Item = &'static RawTimer<Timer>> + use<Parts, Timer, Command> {
         iter::successors(self.timers.get(), |timer| timer.own.next.get())
     }
 
@@ -110,9 +111,15 @@ impl<Parts, Timer> RawTables<Parts, Timer> {
         let capacity = queue.capacity.get();
         // SAFETY: `controller.c` has this many rows there, which only the library uses.
         let rows = unsafe { slice::from_raw_parts(queue.rows.get(), capacity * CommandQueue::row_size(width)) };
-        Some(CommandQueue::new(&queue.counters, rows, capacity, width))
+        const { assert!(size_of::<PendingFrame>() <= 8 * PENDING_WORDS, "enlarge it in the header") };
+        // SAFETY: it also has this many words for each row, which start as zeros.
+        let pending = unsafe { slice::from_raw_parts(queue.pending.get(), capacity) };
+        Some(CommandQueue::new(&queue.counters, rows, pending, width))
     }
 }
+
+/// `QUORING_PENDING_WORDS`
+pub(super) const PENDING_WORDS: usize = 3;
 
 type MaskFilter = Option<unsafe extern "C" fn(u8, u32, u32, u8, Callback) -> Code>;
 type ExactFilter = Option<unsafe extern "C" fn(u8, u32, u8, Callback) -> Code>;
@@ -121,6 +128,7 @@ type ExactFilter = Option<unsafe extern "C" fn(u8, u32, u8, Callback) -> Code>;
 #[repr(C)]
 pub struct RawQueue {
     pub(super) rows: Cell<*const AtomicU8>,
+    pub(super) pending: Cell<*const Cell<PendingFrame>>,
     pub(super) capacity: Cell<usize>,
     pub(super) is_repeat: Cell<Option<unsafe extern "C" fn(*const u8, usize) -> bool>>,
     pub(super) add_filter: Cell<MaskFilter>,
@@ -128,6 +136,9 @@ pub struct RawQueue {
     pub(super) on_overrun: Cell<Callback>,
     pub(super) counters: QueueCounters,
     pub has_filters: Cell<u8>,
+    /// The size of a frame whose data was ignored, or 0; and the number of its command input.
+    pub ignored_size: Cell<u8>,
+    pub ignored_input: Cell<u16>,
 }
 
 impl RawQueue {

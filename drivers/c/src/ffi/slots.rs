@@ -281,21 +281,21 @@ pub struct RawSlot<Item: 'static, T> {
 
 /// `quoring_command_t`
 #[repr(C)]
-pub struct RawCommand {
+pub struct RawCommand<State: 'static> {
     pub within_us: Cell<u32>,
     pub has_ended: Cell<u8>,
     pub result: Cell<Code>,
     pub(super) response: UnsafeCell<[u8; RESPONSE_LIMIT]>,
     pub(super) response_size: UnsafeCell<usize>,
     pub next: Link<Self>,
-    /// The number of its request, or an error; 0 if its result has been fetched.
-    pub request: Cell<Code>,
+    pub state: Opaque<State, 4>,
 }
 
-impl RawCommand {
-    /// Returns the space for the response and its size.
-    pub const fn response(&self) -> (Out<u8>, Out<usize>) {
-        (Out(self.response.get().cast()), Out(self.response_size.get()))
+impl<State> RawCommand<State> {
+    pub fn set_response(&self, response: &[u8]) {
+        // The pointers are those of the fields, and no response is longer.
+        _ = Out(self.response.get().cast::<u8>()).write_at(0, response.get(..RESPONSE_LIMIT).unwrap_or(response));
+        _ = Out(self.response_size.get()).write(response.len());
     }
 
     pub fn is(&self, other: &Self) -> bool {

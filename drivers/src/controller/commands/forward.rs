@@ -1,254 +1,189 @@
-//! Which queued frames become commands.
-//!
-//! # Why a frame becomes at most one command, in bus order
-//! All boards receive the frame, and it has no number by which copies could be recognized. If each
-//! board submitted it, a slow board's copy could undo the next frame.
-//!
-//! So all boards queue the frame, but only a leader appends it, and only to its own log. **A board
-//! drops its queue whenever its log gets entries of another leader.** An entry is created after its
-//! frame was on the bus. So the log of a leader contains no other leader's entry for a queued
-//! frame, nor for a later frame. By log matching, neither does any log that contains the new entry.
-//!
-//! This needs a frame to reach the queue no later than its entry reaches the node. A port with two
-//! receive FIFOs therefore reads the one for commands first. A frame that overtakes earlier entries
-//! is harmless, because they can only drop it.
-//!
-//! A failed leader sends no entries, so its successor appends the frames that arrived during the
-//! failover.
-//!
-//! # Repeated frames
-//! A keypad repeats its frame, and each command wears the flash. Only the replicated state can tell
-//! whether a frame is new: a board that compared it with its predecessor would miss a change whose
-//! command was lost, or repeat one after a restart. So the product's filter compares it with the
-//! state, once all earlier frames are applied.
-//!
-//! Until then, the repeats of an idle keypad would fill the queue behind a waiting command, and
-//! push it out. So a frame leaves the queue if its command equals that of its predecessor, and the
-//! filter already finds it in the state.
-//!
-//! # Floods
-//! The log absorbs a burst of frames. But a flood would keep it so far ahead of the state that each
-//! command of the product expires, even a STOP. So frames yield to a command in flight. And once
-//! the queue overflows, they are appended one at a time.
+//! The ledger's part of a cycle: the leader appends its frames, and each board finds its lost ones.
 
-use quoring_core::{Duration, EntryId, Instant, LogIndex, Term};
+use core::mem::take;
 
-use super::queue::{CommandQueue, QueuedFrame};
+use quoring_core::{Instant, Raft};
+use quoring_ports::{Clock, Link, PolledStore};
+
+use super::ledger::{CommandLedger, EncodedCommand};
+use super::queue::{CommandQueue, PendingFrame};
 use super::report_oversized_command;
+use super::stop::StopCause;
 use crate::controller::binding::CommandBinding;
-use crate::controller::cycle::{ControllerState, has_state};
-use crate::controller::inputs::Input;
+use crate::controller::gate::EarlyCommands;
 use crate::controller::warning::WarningKind;
+use crate::engine::clients::Read;
+use crate::plain::PlainNode;
 
-/// How many entries frames may be ahead of the state while the product has a command in flight.
+/// How many entries frames may be ahead of the state while another command waits. The log absorbs a
+/// burst of frames, but a flood would leave no space for a trip or a stop.
 const FRAMES_AHEAD: u64 = 3;
-/// A flood has ended if the queue has not overflowed for this long.
-const FLOOD_HOLD: Duration = Duration::from_millis(2000);
-/// The most bytes in the command for a frame: all that fit into the largest `FRAME`.
-const LONGEST_COMMAND: usize = 176;
 
-/// The command for a frame.
-#[derive(Clone, Copy, Debug)]
-pub struct EncodedCommand {
-    /// Its bytes, and the space after them.
-    pub bytes: [u8; LONGEST_COMMAND],
-    /// Their number.
-    pub size: usize,
-}
-
-impl EncodedCommand {
-    const EMPTY: Self = Self { bytes: [0; _], size: 0 };
-
-    fn as_bytes(&self) -> &[u8] {
-        self.bytes.get(..self.size).unwrap_or_default()
-    }
-}
-
-/// Why a frame has no command.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum NoCommand {
-    /// The product ignores the frame.
-    Ignored,
-    /// The cluster cannot take the command now, as if it needs a newer command version.
-    Refused,
-    /// The command can never be sent.
-    TooLarge,
-}
-
-impl ControllerState {
-    /// Notes that all frames before [`now`](Self::now) have reached the queue.
-    pub fn note_drained(&mut self, queue: CommandQueue<'_>) {
-        queue.stamp(self.gate.drained_at);
-        self.gate.drained_at = self.now;
-    }
-
-    /// Warns that a frame has not become a command.
-    fn drop_frame(&mut self, input: &Input) {
-        self.checks.note(input.address.warning(WarningKind::DROPPED_COMMAND, 0));
-    }
-}
-
-/// Turns the queued frames of the command inputs into commands, as far as that is safe. It follows
-/// each poll of the node.
+/// Runs the ledger after a poll of the node. A board whose node does not run keeps no frames.
 #[inline(never)] // Its buffers must not be on the stack during a poll.
 pub fn forward_commands<'a>(binding: &mut impl CommandBinding<'a>, queue: CommandQueue<'_>) {
-    let has_backlog = binding.has_backlog();
-    binding.with_node(|node, state| {
-        if !has_backlog {
-            state.gate.count_cycle();
-        }
-        state.gate.follow_log(node.raft().last_inherited(), node.raft().leads());
+    let state = binding.state();
+    if !state.runs() {
+        queue.clear();
+        _ = (queue.take_refused(), queue.take_overrun());
+        state.ledger.heard_after = state.now();
+        return;
+    }
+    let (early, must_yield) = (state.gate.early, state.stop.is_owed() || state.decisions.was_blocked);
+    let outcome = binding.with_ledger(|node, ledger| {
+        ledger.follow_node(node, early);
+        let has_appended = ledger.append_frames(node, must_yield);
+        let was_reading = ledger.state.read.is_some();
+        let cause = ledger.find_loss(node).or(ledger.find_overrun());
+        ledger.end_cycle();
+        let dropped = ledger.state.dropped.take().and_then(|number| ledger.decoder.command_input(number.into()));
+        (has_appended || ledger.state.read.is_some() && !was_reading, cause, dropped)
     });
-    if let Some(input) = queue.take_loss().and_then(|number| binding.command_input(number)) {
-        binding.state().drop_frame(&input);
+    let Some((has_work, cause, dropped)) = outcome else { return };
+    let state = binding.state();
+    state.has_work |= has_work;
+    if let Some(input) = dropped {
+        state.checks.note(input.address.warning(WarningKind::DROPPED_COMMAND, 0));
     }
-    queue.stamp(binding.state().gate.drained_at);
-    if queue.len() > 0 {
-        remove_needless_frames(binding, queue);
-        while queue.len() > 0 && forward_oldest(binding, queue) {
-            queue.remove_oldest();
-        }
+    if let Some(cause) = cause {
+        state.owe_stop(cause);
+    }
+    if take(&mut state.ledger.has_oversized) {
+        report_oversized_command(binding);
     }
 }
 
-/// Removes the repeats, and the frames that the product ignores. Neither may push out a command
-/// that waits for a leader.
-fn remove_needless_frames<'a>(binding: &mut impl CommandBinding<'a>, queue: CommandQueue<'_>) {
-    let [mut command, mut later] = [EncodedCommand::EMPTY; 2];
-    let mut later_input = None;
-    // The kept frames move toward the newest one, away from the interrupt's part of the queue.
-    let mut first_kept = queue.len();
-    for position in (0..queue.len()).rev() {
-        let frame = queue.get(position);
-        let encoded = binding.encode(&frame, &mut command);
-        if encoded == Err(NoCommand::Ignored) {
-            continue;
+impl CommandLedger<'_> {
+    /// Updates the frames after a poll.
+    fn follow_node(
+        &mut self,
+        node: &PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
+        early: EarlyCommands,
+    ) {
+        let raft = node.raft();
+        self.admit_frames(raft, !node.is_restoring());
+        if node.last_restored() > self.state.restored.max(self.state.replayed.index) {
+            (self.state.restored, self.state.was_away) = (node.last_restored(), true);
+            self.overtake_all();
         }
-        let is_same = encoded.is_ok() && later_input == Some(frame.input) && command.as_bytes() == later.as_bytes();
-        if !(is_same && is_repeat(binding, &frame, &command) == Some(true)) {
-            first_kept -= 1;
+        let leader = raft.leader_report();
+        if self.state.was_away && leader.is_some_and(|leader| !leader.is_settling) {
+            self.queue.clear();
+            self.state.forgotten = 0;
         }
-        queue.copy(position, first_kept);
-        later_input = encoded.ok().map(|()| frame.input);
-        later = command;
-    }
-    (0..first_kept).for_each(|_| queue.remove_oldest());
-}
+        self.state.was_away &= leader.is_none() && raft.leads().is_none();
 
-/// Returns whether the state already reflects the frame, if the product has a filter for that.
-fn is_repeat<'a>(binding: &mut impl CommandBinding<'a>, frame: &QueuedFrame, command: &EncodedCommand) -> Option<bool> {
-    binding.has_repeat_filter().then(|| has_state(binding) && binding.is_repeat(frame, command.as_bytes()))
-}
-
-/// Offers the oldest frame to the node. Returns whether it leaves the queue.
-fn forward_oldest<'a>(binding: &mut impl CommandBinding<'a>, queue: CommandQueue<'_>) -> bool {
-    let (frame, mut command) = (queue.get(0), EncodedCommand::EMPTY);
-    let Some(input) = binding.command_input(frame.input) else { return true };
-    let limit = binding.with_node(|node, _| node.command_limit()).unwrap_or(usize::MAX);
-    match binding.encode(&frame, &mut command) {
-        Ok(()) if command.size <= limit => {}
-        Err(NoCommand::Ignored) => return true,
-        Err(NoCommand::Refused) => {
-            binding.state().drop_frame(&input);
-            return true;
-        }
-        Ok(()) | Err(NoCommand::TooLarge) => {
-            report_oversized_command(binding);
-            return true;
+        self.state.marks_early = early == EarlyCommands::All;
+        // The gate does not wait longer than usual for a frame with a long expiry.
+        let limit =
+            if early == EarlyCommands::Present { self.now + self.state.default_expiry } else { Instant(u64::MAX) };
+        self.queue.update_all(&|frame| {
+            frame.is_early |= early != EarlyCommands::Unchanged;
+            frame.deadline = frame.deadline.min(limit);
+            frame.may_append &= self.now <= frame.deadline;
+        });
+        if has_caught_up(raft) && !node.is_restoring() {
+            self.drop_repeats(raft.term());
         }
     }
-    let is_repeat = is_repeat(binding, &frame, &command);
-    let has_left = binding.with_node(|node, state| {
-        let (term, applied) = (node.raft().leads(), node.raft().applied());
-        let offer = Offer {
-            input,
-            age: state.now - frame.earliest,
-            is_repeat,
-            is_queue_crowded: queue.is_crowded(),
-            applied,
-            has_command: node.has_open_requests(),
+
+    /// Lets a leader append its frames in order. Returns whether there was one.
+    fn append_frames(
+        &mut self,
+        node: &mut PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
+        must_yield: bool,
+    ) -> bool {
+        let (mut command, mut has_appended) = (EncodedCommand::EMPTY, false);
+        while let Some(position) = self.queue.find(&|frame| frame.may_append && frame.appended < frame.count)
+            && let Some(term) = node.raft().leads().filter(|_| has_caught_up(node.raft()))
+        {
+            // The filter needs the state after all earlier frames.
+            let awaits_state =
+                self.decoder.has_repeat_filter() && self.queue.find(&|frame| frame.appended > 0).is_some();
+            if awaits_state || must_yield && node.raft().last().since(node.raft().applied()) >= FRAMES_AHEAD {
+                break;
+            }
+            match self.encode(node.raft(), &self.queue.frame(position), &mut command) {
+                Ok(()) if node.try_propose_in_term(term, command.as_bytes()).is_ok() => {
+                    self.queue.update(position, &|frame| frame.appended += 1);
+                    has_appended = true;
+                }
+                Ok(()) => break,
+                Err(cause) => self.discard(position, cause),
+            }
+        }
+        has_appended
+    }
+
+    /// Gives up the frames that have expired, once a read has shown that they have no entry.
+    fn find_loss(
+        &mut self,
+        node: &mut PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
+    ) -> Option<StopCause> {
+        if self.state.was_away || self.find_expired(self.now).is_none() && !self.has_forgotten_expired(self.now) {
+            self.state.read = None;
+            return None;
+        }
+        let (read, begin) = self.state.read.get_or_insert((Read::Begin, self.now));
+        let (result, begin) = (node.poll_read(read)?, *begin);
+        self.state.read = None;
+        result.ok()?;
+
+        self.drop_repeats(node.raft().term());
+        let mut is_lost = self.has_forgotten_expired(begin);
+        if is_lost {
+            (self.state.forgotten, self.state.dropped) = (0, Some(0));
+        }
+        while let Some(position) = self.find_expired(begin) {
+            let frame = self.queue.get(position);
+            self.state.dropped = Some(frame.input);
+            self.queue.remove(position);
+            if !frame.may_be_lost {
+                is_lost = true;
+                // An older frame with a longer expiry must not follow the stop.
+                self.queue.update_before(position, &|older| (older.deadline, older.may_append) = (Instant(0), false));
+            }
+        }
+        // During an update, the leader may have made another command of the frame, or none.
+        let has_same_firmware = node.raft().leader_report().is_none_or(|leader| leader.has_same_firmware);
+        (is_lost && has_same_firmware).then_some(StopCause::LostFrame)
+    }
+
+    fn find_expired(&self, time: Instant) -> Option<usize> {
+        self.queue.find(&|frame| frame.appended == 0 && frame.deadline < time)
+    }
+
+    fn has_forgotten_expired(&self, time: Instant) -> bool {
+        self.state.forgotten > 0 && self.state.forgotten_deadline < time
+    }
+
+    /// A standby's overrun does not matter, unless it takes over before the frame has expired.
+    fn find_overrun(&mut self) -> Option<StopCause> {
+        if self.queue.take_overrun() {
+            self.state.overrun_until = self.now + self.state.default_expiry;
+            self.state.dropped = Some(0);
+        }
+        (self.state.leads.is_some() && self.now < self.state.overrun_until).then(|| {
+            self.state.overrun_until = Instant(0);
+            StopCause::Overrun
+        })
+    }
+
+    fn end_cycle(&mut self) {
+        let has_any = |is_wanted: &dyn Fn(&PendingFrame) -> bool| {
+            self.state.forgotten > 0 || self.queue.find(&|frame| !frame.may_be_lost && is_wanted(frame)).is_some()
         };
-        let has_left = forward(state, &offer, || node.try_propose_in_term(term?, command.as_bytes()).ok());
-        state.has_work |= has_left;
-        has_left
-    });
-    has_left == Some(true)
+        (self.state.has_frames, self.state.has_early_frames) = (has_any(&|_| true), has_any(&|frame| frame.is_early));
+        self.state.heard_after = self.state.heard_after.max(self.state.drained_at);
+    }
 }
 
-/// The oldest frame, and what the node is doing when it is offered.
-struct Offer {
-    input: Input,
-    /// The longest time for which it can have waited.
-    age: Duration,
-    is_repeat: Option<bool>,
-    is_queue_crowded: bool,
-    applied: LogIndex,
-    /// Whether the product has a command in flight.
-    has_command: bool,
-}
-
-/// Lets `propose` try to append the frame, if that is safe. Returns whether it leaves the queue.
-fn forward(state: &mut ControllerState, offer: &Offer, propose: impl FnOnce() -> Option<EntryId>) -> bool {
-    let ControllerState { gate, checks, now, .. } = state;
-    let ahead = gate.newest.since(offer.applied);
-    let is_one_at_a_time = offer.is_repeat.is_some() || *now < gate.flood_end;
-    let awaits_state = ahead > 0 && is_one_at_a_time || ahead >= FRAMES_AHEAD && offer.has_command;
-    let is_repeat = offer.is_repeat == Some(true);
-    if gate.closed_cycles > 0 || is_repeat && !awaits_state {
-        return true;
-    }
-    let expiry = Some(offer.input.timeout).filter(|&time| time != Duration::ZERO);
-    let has_expired = offer.age > checks.frame_expiry(expiry);
-    if !has_expired
-        && !awaits_state
-        && let Some(entry) = propose()
-    {
-        gate.newest = entry.index;
-        return true;
-    }
-    if has_expired || offer.age > checks.settings.election_timeout {
-        checks.note_late_frame();
-    }
-    if offer.is_queue_crowded {
-        gate.flood_end = *now + FLOOD_HOLD;
-    }
-    let is_dropped = has_expired || offer.is_queue_crowded;
-    if is_dropped && !is_repeat {
-        state.drop_frame(&offer.input);
-    }
-    is_dropped
-}
-
-/// Decides which queued frames become commands.
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::controller) struct FrameGate {
-    /// The last log entry that this board did not append as the current leader.
-    inherited: EntryId,
-    /// The last term that this board has led since its start.
-    own_term: Option<Term>,
-    /// The last entry that may stem from a frame.
-    newest: LogIndex,
-    /// Until when frames are appended one at a time.
-    flood_end: Instant,
-    /// The frames that are heard from now on have arrived after this time.
-    pub(in crate::controller) drained_at: Instant,
-    /// In how many more cycles the queue is dropped.
-    closed_cycles: u8,
-}
-
-impl FrameGate {
-    /// Notes a cycle at whose start all earlier frames have reached the queue.
-    const fn count_cycle(&mut self) {
-        self.closed_cycles = self.closed_cycles.saturating_sub(1);
-    }
-
-    /// Records the last inherited entry. A leader that starts a new term, as with a witness,
-    /// inherits its own entries, whose frames have left its queue.
-    fn follow_log(&mut self, inherited: EntryId, leads: Option<Term>) {
-        if self.inherited != inherited && self.own_term != Some(inherited.term) {
-            // A driver that polls two buses can deliver a frame one cycle after its entry.
-            (self.newest, self.closed_cycles) = (inherited.index, 2);
-        }
-        (self.inherited, self.own_term) = (inherited, leads.or(self.own_term));
+/// Returns whether a leader has applied all inherited entries, or a standby all entries that it has
+/// got from its leader.
+fn has_caught_up(raft: &Raft<'_>) -> bool {
+    let inherited = raft.last_inherited();
+    match raft.leads() {
+        Some(_) => raft.applied() > inherited.index,
+        None => raft.leader().is_some() && inherited.term == raft.term() && raft.applied() >= inherited.index,
     }
 }

@@ -132,7 +132,7 @@ impl InputSlot<'_> {
         self.take_frame();
         let (InputReceiver { input, mailbox, .. }, state) = (&self.receiver, &mut *self.state);
         let is_command = input.kind == InputKind::Command;
-        if is_command {
+        if input.uses_command_fifo() {
             checks.command_input = Some(input.address);
         }
         if take(&mut state.is_new) {

@@ -4,6 +4,7 @@
 use quoring_core::NodeId;
 
 use super::BOARDS;
+use crate::controller::commands::StopCause;
 use crate::controller::identifiers::FrameAddress;
 use crate::controller::warning::WarningKind;
 use crate::status::Health;
@@ -59,13 +60,17 @@ pub enum BoardReason {
     Blocked,
     /// The product has had a command that can never be sent.
     OversizedCommand,
+    /// It owes the stop command.
+    Stopping(StopCause),
+    /// It hears a board of another machine, and has not seen its own machine run.
+    OtherMachine,
     /// A kind of a later version.
     Unknown(u8),
 }
 
 impl BoardReason {
     /// Returns the reason with these fields of its frame.
-    pub const fn new(kind: u8, bus: u8, detail: u8, id: u32) -> Self {
+    pub fn new(kind: u8, bus: u8, detail: u8, id: u32) -> Self {
         match kind {
             1 => Self::Input { id, bus, cause: WarningKind(detail) },
             2 => Self::Output { id, bus },
@@ -74,6 +79,8 @@ impl BoardReason {
             5 => Self::Error(detail),
             6 => Self::Blocked,
             7 => Self::OversizedCommand,
+            8 => StopCause::of(detail).map_or(Self::Unknown(kind), Self::Stopping),
+            9 => Self::OtherMachine,
             _ => Self::Unknown(kind),
         }
     }
@@ -88,6 +95,8 @@ impl BoardReason {
             Self::Error(error) => (5, 0, error, 0),
             Self::Blocked => (6, 0, 0, 0),
             Self::OversizedCommand => (7, 0, 0, 0),
+            Self::Stopping(cause) => (8, 0, cause as u8, 0),
+            Self::OtherMachine => (9, 0, 0, 0),
             Self::Unknown(kind) => (kind, 0, 0, 0),
         }
     }

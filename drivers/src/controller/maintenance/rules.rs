@@ -5,9 +5,12 @@ use quoring_core::{Duration, Instant, NodeId, NodeSet, Wait};
 use super::BOARDS;
 use super::buttons::{BEGIN, Buttons, ERASE};
 use super::inbox::MaintenanceInbox;
+use crate::controller::gate::Neighbors;
 
 /// A board announces itself once a second, and counts as absent after this time.
 pub(super) const SILENCE: Duration = Duration::from_millis(2500);
+/// After its start, a board hears each running one within this time.
+const FIRST_ANNOUNCEMENT: Duration = Duration::from_millis(1100);
 /// A blank board joins a machine when it has heard no other one for this time.
 const LISTENING: Duration = Duration::from_millis(3000);
 /// A repair needs this long without a leader.
@@ -30,6 +33,8 @@ pub(super) struct MaintenanceRules {
     /// Until when another board counts as present because of its reason frame. A board with an
     /// error sends no announcements.
     reason_heard_until: Instant,
+    /// The first cycle.
+    started_at: Option<Instant>,
     commissioning_until: Instant,
     /// No repair is allowed before this time, because a leader was known.
     repairs_from: Instant,
@@ -84,8 +89,8 @@ pub(super) struct MaintenanceActions {
     pub(super) commission: bool,
     /// Announce this machine id, or 0 for a board without a log.
     pub(super) announce: Option<u32>,
-    /// Make all boards voters, unless that request is pending.
-    pub(super) add_spares: bool,
+    /// The machine was rescued: stop it, and then make all boards voters.
+    pub(super) is_rescued: bool,
     /// The effect of a button.
     pub(super) action: Option<ButtonAction>,
 }
@@ -158,7 +163,7 @@ impl MaintenanceRules {
             actions.announce = Some(if is_founding || board.has_log() { board.machine } else { 0 });
             // After a rescue, this board is the only voter.
             let has_spares = board.boards != NodeSet::EMPTY.with(board.id);
-            actions.add_spares = leader == Some(board.id) && board.is_only_voter() && has_spares;
+            actions.is_rescued = board.is_only_voter() && has_spares;
         }
         if leader.is_some() {
             self.repairs_from = board.now + NO_LEADER;
@@ -173,6 +178,19 @@ impl MaintenanceRules {
             _ => {}
         }
         actions
+    }
+
+    /// Returns whether the other boards belong to this one's machine.
+    pub(super) fn neighbors(&mut self, board: &BoardStatus) -> Neighbors {
+        let is_early = board.now < *self.started_at.get_or_insert(board.now) + FIRST_ANNOUNCEMENT;
+        let is_foreign = |other| self.announcement(board.now, other).is_some_and(|it| it != 0 && it != board.machine);
+        if board.boards.iter().any(is_foreign) {
+            Neighbors::OtherMachine
+        } else if is_early && board.others().iter().any(|other| self.announcement(board.now, other).is_none()) {
+            Neighbors::Unknown
+        } else {
+            Neighbors::SameMachine
+        }
     }
 
     /// A blank board joins the boards that have a log. It waits while they disagree, because one of

@@ -4,20 +4,20 @@ use core::cell::Cell;
 use core::mem::take;
 use core::task::{Context, Waker};
 
-use quoring_core::Instant;
+use quoring_core::{EntryId, Instant};
 use quoring_ports::Clock;
 
-use super::commands::is_oversized;
+use super::commands::TypedDecoder;
 use super::link::BoardLink;
 use super::node::{BoardLog, BoardNode};
-use super::{Board, CommandInput, Controller, Cycle, Reason};
+use super::{Board, Controller, Cycle, Reason};
 use crate::parts::controller::{
-    Binding, CommandBinding, ControllerState, EVENT_WARNING, EncodedCommand, ErrorCode, Input, InputSlot, NoCommand,
-    OutgoingFrame, OutputSlot, Pin, PinState, QueuedFrame, forward_commands, report_failure, report_oversized_command,
+    Binding, CommandBinding, CommandLedger, ControllerState, EVENT_WARNING, ErrorCode, InputSlot, OutgoingFrame,
+    OutputSlot, Pin, PinState, forward_commands, report_failure, report_oversized_command,
 };
-use crate::plain::PlainNode;
+use crate::plain::{PlainNode, Request, StateMachine};
 use crate::transport::can::{CanPort, NotSent};
-use crate::typed::{Error, Replica, TypedState};
+use crate::typed::TypedState;
 use crate::{OutputLease, UpdateError};
 
 /// A controller during one cycle, with the product's function `F`.
@@ -55,7 +55,16 @@ where
             controller.postpones_time = false;
             node.raft_mut().want_time_stamps();
         }
-        match node.poll(&mut controller.replica) {
+        let (settings, queue, now) = (&controller.settings, controller.listener.queue, controller.shared.now());
+        let polled = node.poll_with(&mut controller.replica, &mut |replica, entry, raft| {
+            let decoder = &TypedDecoder { settings, state: &**replica };
+            CommandLedger { state: &mut controller.shared.ledger, queue, decoder, now }.note_entry(raft, entry);
+            let response = replica.apply(entry);
+            let id = EntryId { term: entry.term(), index: entry.context().index() };
+            controller.submissions.note_applied(id, &response);
+            response
+        });
+        match polled {
             Ok(next) => Ok(next),
             Err(UpdateError::Halted(halt)) => Err(controller.error.insert(Reason::Halted(halt)).code()),
             Err(error) => {
@@ -103,16 +112,13 @@ where
     }
 
     fn receive(&mut self) {
-        let Controller { hardware, listener, shared, has_backlog, settings, .. } = self.controller;
+        let Controller { hardware, listener, shared, settings, .. } = self.controller;
         let hardware = &mut *hardware.borrow_mut();
         hardware.is_blocking = !shared.runs();
         hardware.receive(&mut Context::from_waker(Waker::noop()));
-        let is_drained = hardware.buses().all(|bus| bus.is_drained);
-        if is_drained {
-            shared.note_drained(listener.queue);
+        if hardware.buses().all(|bus| bus.is_drained) {
+            shared.ledger.note_drained(shared.now());
         }
-        // On one bus, the port returns a tool's frame before the entry for it.
-        *has_backlog = !is_drained && hardware.second.is_some();
         if !shared.runs() {
             hardware.buses().for_each(|bus| bus.cluster_frames.clear());
         }
@@ -145,16 +151,20 @@ where
         self.controller.pins = states;
     }
 
-    fn control(&mut self, now: Instant) -> bool {
-        let Some(control) = self.control.take() else { return false };
-        let has_submitted = self.controller.run_product(now, control);
+    fn control(&mut self, now: Instant) {
+        let Some(control) = self.control.take() else { return };
+        self.controller.run_product(now, control);
         if self.controller.submissions.has_oversized() {
             report_oversized_command(self);
         }
         if self.controller.failure.is_some() {
             report_failure(self);
         }
-        has_submitted
+    }
+
+    fn submit_stop(&mut self) -> Option<Request> {
+        let Controller { settings, replica, node, .. } = self.controller;
+        replica.submit(node.as_mut()?, settings.stop_command.flatten()?).ok()
     }
 
     fn find_machine(&mut self) {
@@ -180,30 +190,13 @@ impl<'a, S: TypedState, B: Board, F, const BYTES: usize, const FRAME: usize, con
 where
     F: FnOnce(&mut Cycle<'_, S>),
 {
-    fn has_backlog(&mut self) -> bool {
-        self.controller.has_backlog
-    }
-
-    fn command_input(&mut self, number: usize) -> Option<Input> {
-        self.controller.settings.commands.get(number).map(CommandInput::as_input)
-    }
-
-    fn encode(&mut self, frame: &QueuedFrame, encoded: &mut EncodedCommand) -> Result<(), NoCommand> {
-        let command = self.controller.decode(frame).ok_or(NoCommand::Ignored)?;
-        let node = self.controller.node.as_ref().ok_or(NoCommand::Refused)?;
-        let bytes = Replica::<S, BYTES>::encode_for(node, &command, &mut encoded.bytes);
-        encoded.size =
-            bytes.map_err(|it| if is_oversized(it) { NoCommand::TooLarge } else { NoCommand::Refused })?.len();
-        Ok(())
-    }
-
-    fn has_repeat_filter(&mut self) -> bool {
-        self.controller.settings.is_repeat.is_some()
-    }
-
-    fn is_repeat(&mut self, frame: &QueuedFrame, _: &[u8]) -> bool {
-        let filter = self.controller.settings.is_repeat.zip(self.controller.decode(frame));
-        filter.is_some_and(|(is_repeat, command)| is_repeat(&self.controller.replica, &command))
+    fn with_ledger<R>(&mut self, access: impl FnOnce(&mut BoardNode<'a, B>, &mut CommandLedger<'_>) -> R) -> Option<R> {
+        let Controller { settings, replica, node, shared, listener, .. } = self.controller;
+        let (decoder, now) = (&TypedDecoder { settings, state: &**replica }, shared.now());
+        Some(access(
+            node.as_mut()?,
+            &mut CommandLedger { state: &mut shared.ledger, queue: listener.queue, decoder, now },
+        ))
     }
 }
 
@@ -218,19 +211,14 @@ fn is_in_new_machine<B: Board>(node: &BoardNode<'_, B>) -> bool {
 impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGES: usize>
     Controller<'_, S, B, BYTES, FRAME, PAGES>
 {
-    fn decode(&self, frame: &QueuedFrame) -> Option<S::Command> {
-        (self.settings.commands.get(frame.input)?.decode)(frame.data())
-    }
-
-    /// Calls `control`. Returns whether it made a request.
-    fn run_product(&mut self, now: Instant, control: impl FnOnce(&mut Cycle<'_, S>)) -> bool {
-        let Some(node) = &mut self.node else { return false };
-        self.submissions.collect(|request| node.result(request).map_err(Error::of_request));
+    fn run_product(&mut self, now: Instant, control: impl FnOnce(&mut Cycle<'_, S>)) {
+        let Some(node) = &mut self.node else { return };
+        self.submissions.collect(node, &mut self.shared);
         #[cfg(feature = "time")]
         for (timer, deadline) in self.timers.iter_mut().zip(self.settings.timers) {
             crate::parts::controller::follow_deadline(node, timer, deadline(&self.replica));
         }
-        let mut has_submitted = false;
+        let (settings, mut withdrawals) = (self.shared.checks.settings, self.shared.withdrawals);
         let mut cycle = Cycle {
             state: &*self.replica,
             now,
@@ -248,13 +236,10 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
             output_states: self.outputs,
             output_data: self.output_data.reborrow(),
             submissions: &mut self.submissions,
-            settings: &self.shared.checks.settings,
-            default_expiry: self.shared.checks.command_expiry(None),
-            submit: &mut |command, within| {
-                self.replica.submit_within(node, command, within).inspect(|_| has_submitted = true)
-            },
+            settings: &settings,
+            submit: &mut |submissions, command| submissions.submit::<S, BYTES>(node, &mut self.shared, command),
             send: &mut |frame, end| {
-                self.shared.withdrawals.note_end(end);
+                withdrawals.note_end(end);
                 self.hardware.borrow_mut().send_until(frame, end).map(|sent| sent.is_ok())
             },
             pins: self.settings.pins,
@@ -265,6 +250,6 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
         control(&mut cycle);
         cycle.has_read_missing_input();
         self.failure = cycle.failure.get();
-        has_submitted
+        self.shared.withdrawals = withdrawals;
     }
 }

@@ -1,31 +1,25 @@
-//! Commands submitted by the product, or decoded from a tool's CAN frames.
+//! The frames of a tool or a panel that become commands.
 
 use core::fmt;
-use core::mem::{Discriminant, discriminant};
-use core::task::Poll;
 
-use quoring_core::{Duration, Refused, Response};
+use quoring_core::{Duration, Raft};
 
-use super::Input;
-use crate::parts::controller::{FrameAddress, InputKind};
-use crate::plain::Request;
-use crate::typed::Error;
-
-/// How many commands of the product can be in flight.
-pub(super) const IN_FLIGHT: usize = 4;
+use super::submissions::is_oversized;
+use super::{Input, Settings};
+use crate::parts::controller::{EncodedCommand, FrameAddress, FrameDecoder, InputKind, NoCommand, QueuedFrame};
+use crate::typed::{Replica, TypedState};
 
 /// A CAN frame from a tool or panel that is decoded into a command of type `C`.
 ///
-/// Each frame takes effect at most once and in bus order, even while no board is healthy. It can be
-/// lost in a failover, so have the tool check the effect. Each command wears the flash. So for a
-/// keypad that repeats its frame, add [a filter](super::Settings::with_repeat_filter), and use an
-/// [`Input`] for a sensor.
+/// Each frame takes effect at most once and in bus order, even in a failover or while no board is
+/// healthy. If one is lost, the controller applies the [stop command](Settings::with_stop_command):
+/// see [the guarantees](crate::guide::actuators#what-happens-to-a-command).
 ///
-/// Only the newest 12 frames of all command inputs wait for a leader. A new active board can drive
-/// for a few milliseconds before they take effect.
+/// Each command wears the flash. So for a keypad that repeats its frame, add
+/// [a filter](Settings::with_repeat_filter), and use an [`Input`] for a sensor.
 pub struct CommandInput<C> {
     input: Input,
-    pub(super) decode: fn(&[u8]) -> Option<C>,
+    decode: fn(&[u8]) -> Option<C>,
 }
 
 impl<C> CommandInput<C> {
@@ -47,8 +41,9 @@ impl<C> CommandInput<C> {
         Self { input: Input::of_kind(InputKind::Command, FrameAddress::of(id), min_size, Duration::ZERO), decode }
     }
 
-    /// Drops a frame that finds no leader within this time; by default, three election timeouts,
-    /// but at least 600 ms.
+    /// Sets how long a frame waits for a leader before it is lost. By default, that is a little more
+    /// than [the longest gap](super::Controller::longest_gap), and at least 600 ms. Only an input
+    /// that [may be lost](Self::may_be_lost) can have less than that gap.
     #[must_use]
     pub const fn within(mut self, time: Duration) -> Self {
         self.input.timeout = time;
@@ -78,8 +73,7 @@ impl<C> CommandInput<C> {
     }
 
     /// Receives the frame on [the second bus](super::Settings::with_second_bus). All command inputs
-    /// must be on the same bus. A board that loses this bus yields to one that has it. If all
-    /// boards lose it, the outputs stop only if a required input is there too.
+    /// must be on the same bus. A board that loses this bus is unhealthy.
     #[must_use]
     pub const fn on_second_bus(mut self) -> Self {
         self.input = self.input.on_second_bus();
@@ -97,67 +91,42 @@ impl<C> fmt::Debug for CommandInput<C> {
     }
 }
 
-/// Returns whether the error is that of a command which exceeds `BYTES` or `FRAME`.
-pub(super) const fn is_oversized(error: Error) -> bool {
-    matches!(error, Error::CommandTooLong { .. } | Error::Refused(Refused::TooLarge { .. }))
+/// The command inputs of a product, with its state.
+pub(super) struct TypedDecoder<'d, S: TypedState + 'static, const BYTES: usize, const FRAME: usize> {
+    pub(super) settings: &'d Settings<S, BYTES, FRAME>,
+    pub(super) state: &'d S,
 }
 
-/// The product's commands, from their submission until it has seen their results. There is at most
-/// one of each variant, so a command that is submitted in each cycle cannot crowd out a STOP.
-pub(super) struct Submissions<C>([Option<(Discriminant<C>, SubmissionState)>; IN_FLIGHT]);
-
-#[derive(Clone, Copy)]
-enum SubmissionState {
-    Pending(Request),
-    /// The submission failed immediately. The next cycle reports it.
-    Refused(Error),
-    /// The result is visible in this cycle.
-    Ended(Result<Response, Error>),
+impl<S: TypedState, const BYTES: usize, const FRAME: usize> TypedDecoder<'_, S, BYTES, FRAME> {
+    fn decode(&self, frame: &QueuedFrame) -> Option<S::Command> {
+        (self.settings.commands.get(frame.input)?.decode)(frame.data())
+    }
 }
 
-impl<C> Submissions<C> {
-    pub(super) const fn new() -> Self {
-        Self([None; IN_FLIGHT])
+impl<S: TypedState, const BYTES: usize, const FRAME: usize> FrameDecoder for TypedDecoder<'_, S, BYTES, FRAME> {
+    fn command_input(&self, number: usize) -> Option<Input> {
+        self.settings.commands.get(number).map(CommandInput::as_input)
     }
 
-    /// Calls `submit`, unless a command of this variant is in flight or no slot is free. Returns
-    /// whether it has, and the command is not too large.
-    pub(super) fn submit(&mut self, command: &C, submit: impl FnOnce() -> Result<Request, Error>) -> bool {
-        let variant = discriminant(command);
-        let same = self.0.iter().position(|slot| slot.is_some_and(|(other, _)| other == variant));
-        let place = same.or_else(|| self.0.iter().position(Option::is_none));
-        let Some(slot @ (None | Some((_, SubmissionState::Ended(_))))) = place.and_then(|at| self.0.get_mut(at)) else {
-            return false;
-        };
-        let submitted = submit();
-        *slot = Some((variant, submitted.map_or_else(SubmissionState::Refused, SubmissionState::Pending)));
-        !submitted.is_err_and(is_oversized)
+    fn encode(&self, raft: &Raft<'_>, frame: &QueuedFrame, encoded: &mut EncodedCommand) -> Result<(), NoCommand> {
+        let command = self.decode(frame).ok_or(NoCommand::Ignored)?;
+        let bytes = Replica::<S, BYTES>::encode_for(raft, &command, &mut encoded.bytes);
+        encoded.size =
+            bytes.map_err(|it| if is_oversized(it) { NoCommand::TooLarge } else { NoCommand::Refused })?.len();
+        Ok(())
     }
 
-    /// Returns whether a command has been too large in this cycle.
-    pub(super) fn has_oversized(&self) -> bool {
-        self.0.iter().any(|slot| matches!(slot, Some((_, SubmissionState::Refused(error))) if is_oversized(*error)))
+    fn has_repeat_filter(&self) -> bool {
+        self.settings.is_repeat.is_some()
     }
 
-    /// Returns the result of this variant, if it has arrived in this cycle.
-    pub(super) fn result(&self, command: &C) -> Option<Result<Response, Error>> {
-        self.0.iter().flatten().find_map(|(variant, submission)| match submission {
-            SubmissionState::Ended(result) if *variant == discriminant(command) => Some(*result),
-            _ => None,
-        })
+    fn is_repeat(&self, frame: &QueuedFrame) -> bool {
+        self.settings.is_repeat.is_some_and(|is_repeat| self.decode(frame).is_some_and(|it| is_repeat(self.state, &it)))
     }
 
-    /// Frees the slots whose results the last cycle has shown, and fetches the new results.
-    pub(super) fn collect(&mut self, mut fetch: impl FnMut(Request) -> Poll<Result<Response, Error>>) {
-        for slot in &mut self.0 {
-            let Some((_, submission)) = slot else { continue };
-            match *submission {
-                SubmissionState::Pending(request) => {
-                    _ = fetch(request).map(|result| *submission = SubmissionState::Ended(result))
-                }
-                SubmissionState::Refused(error) => *submission = SubmissionState::Ended(Err(error)),
-                SubmissionState::Ended(_) => *slot = None,
-            }
-        }
+    fn is_stop(&self, raft: &Raft<'_>, command: &[u8]) -> bool {
+        let mut buffer = EncodedCommand::EMPTY;
+        let stop = self.settings.stop_command.flatten();
+        stop.is_some_and(|stop| Replica::<S, BYTES>::encode_for(raft, stop, &mut buffer.bytes) == Ok(command))
     }
 }

@@ -5,21 +5,20 @@ use core::fmt;
 
 #[cfg(feature = "time")]
 use quoring_core::Timestamp;
-use quoring_core::{Duration, Instant, Refused, Status};
+use quoring_core::{Duration, Instant, Status};
 
-use super::commands::Submissions;
 use super::frame_data::DataRows;
+use super::submissions::{CommandRoute, Submissions};
 use super::{CLASSIC_DATA, EXTENDED, Input, Output, Pin, Reason};
 use crate::parts::controller::{
     CycleSettings, FrameAddress, InputMailbox, InputState, OutgoingFrame, OutputSlot, OutputState, PinState,
 };
-use crate::plain::Request;
 #[cfg(feature = "time")]
 use crate::state::LocalTimer;
 use crate::typed::{Error, Replica, TypedState};
 
-/// Submits a command to the node, with its expiry time.
-type Submit<'c, C> = &'c mut dyn FnMut(&C, Duration) -> Result<Request, Error>;
+/// Calls [`Submissions::submit`] with the node.
+type Submit<'c, C> = &'c mut dyn FnMut(&mut Submissions<C>, (&C, CommandRoute)) -> bool;
 
 /// Queues a frame until a time, and returns whether there was space; `None` if it is invalid.
 type SendFrame<'c> = &'c mut dyn FnMut(&OutgoingFrame<'_>, Instant) -> Option<bool>;
@@ -47,7 +46,6 @@ pub struct Cycle<'c, S: TypedState> {
     pub(super) output_data: DataRows<'c>,
     pub(super) submissions: &'c mut Submissions<S::Command>,
     pub(super) settings: &'c CycleSettings,
-    pub(super) default_expiry: Duration,
     pub(super) submit: Submit<'c, S::Command>,
     pub(super) send: SendFrame<'c>,
     pub(super) pins: &'c [Pin],
@@ -226,32 +224,34 @@ impl<'c, S: TypedState> Cycle<'c, S> {
         self.fail(Reason::OwnCheck);
     }
 
-    /// Submits a command, unless one of the same enum variant, or four others, are still in flight.
-    /// Returns whether it was submitted. You can call it in each cycle while the state is not what
-    /// you want.
+    /// Submits a decision: a command that follows from the state and the inputs. Returns whether it
+    /// was submitted. **Call it in each cycle while the state is not what you want**, whether or not
+    /// the board is [active](Self::is_active): a new leader decides before it drives.
     ///
-    /// The command expires at once if your function has [read a missing input](Self::bytes) without
+    /// Only the leader decides, so on a standby this returns `false`. A decision takes effect at
+    /// most once, even if it is a step such as "add 1". After a failover, the successor decides
+    /// again from its own state. For what only this board knows, such as its own button, use
+    /// [`submit_local`](Self::submit_local). For an event on the bus, use a
+    /// [`CommandInput`](super::CommandInput).
+    ///
+    /// It also returns `false` after your function has [read a missing input](Self::bytes) without
     /// asking for it.
     ///
-    /// The command expires unless a leader accepts it within an election timeout, or 200 ms if that
-    /// is longer. **A failover can outlast that**, so keep submitting until the state shows the
-    /// effect. For an event that a device sends only once, such as a key press or an alarm, use a
-    /// [`CommandInput`](super::CommandInput) instead.
-    ///
-    /// A command that is [too large](super::Settings) makes the board unhealthy until its next
-    /// reset, so that no output stays on for lack of it.
-    ///
-    /// All boards run your function, so submit a step such as "add 1" only while
-    /// [active](Self::is_active).
+    /// One command of each enum variant can be in flight, and four in all. The others take turns.
+    /// A command that is [too large](super::Settings) stops the machine, and makes the board
+    /// unhealthy until its next reset.
     pub fn submit(&mut self, command: S::Command) -> bool {
-        self.submit_within(command, self.default_expiry)
+        self.submit_by(CommandRoute::Decision, &command)
     }
 
-    /// Like [`submit`](Self::submit), with a custom expiry time.
-    pub fn submit_within(&mut self, command: S::Command, time: Duration) -> bool {
-        let may_submit = !self.has_read_missing_input();
-        let submit = || if may_submit { (self.submit)(&command, time) } else { Err(Error::Refused(Refused::Expired)) };
-        self.submissions.submit(&command, submit)
+    /// Submits a command that only this board knows of, such as that of its own STOP button or its
+    /// own fault. It works on any board, and takes effect at most once. Each board that calls this
+    /// adds its own command, so do not use it for an input that all boards receive.
+    ///
+    /// It shares the slots of [`submit`](Self::submit), so repeat the call until it returns `true`.
+    /// The command expires like that of a [`Handle`](super::Handle::submit).
+    pub fn submit_local(&mut self, command: S::Command) -> bool {
+        self.submit_by(CommandRoute::Session, &command)
     }
 
     /// Returns the reply or the error, if a submitted command of this variant has completed in this
@@ -296,6 +296,10 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// Returns the status of the node, such as its role.
     pub const fn status(&self) -> &Status {
         &self.status
+    }
+
+    fn submit_by(&mut self, route: CommandRoute, command: &S::Command) -> bool {
+        !self.has_read_missing_input() && (self.submit)(self.submissions, (command, route))
     }
 
     /// Returns whether the product has read a missing input without asking, and then fails the

@@ -3,12 +3,14 @@
 mod mailbox;
 
 use core::fmt;
+use core::task::Poll;
 
-use quoring_core::{Refused, Response};
+use quoring_core::{Instant, Lost, Refused, Response};
 use quoring_ports::Clock;
 
 use self::mailbox::{CallMailbox, CallStart};
 use super::{Board, Controller, Report};
+use crate::parts::controller::EncodedCommand;
 use crate::plain::RequestError;
 use crate::typed::{Error, Replica, TypedState};
 
@@ -70,10 +72,12 @@ impl<S: TypedState> Handle<S> {
     }
 
     /// Submits a command, on any board, and returns its reply. It takes effect at most once. Like
-    /// the frame of a [`CommandInput`](super::CommandInput), it expires unless a leader accepts it
-    /// within three election timeouts, or 600 ms if that is longer.
+    /// the frame of a [`CommandInput`](super::CommandInput::within), it expires unless a leader
+    /// accepts it in time. That time starts with the call, and the call returns soon after it.
     ///
-    /// If you cancel the call, the command may still take effect.
+    /// A command without a reply may have been a STOP. So the board then applies the
+    /// [stop command](super::Settings::with_stop_command), unless it finds that another board has
+    /// kept the machine running. If you cancel the call, the command goes on.
     ///
     /// # Errors
     /// Each variant says whether the command has taken effect.
@@ -87,7 +91,8 @@ impl<S: TypedState> Handle<S> {
     /// still happen.
     ///
     /// # Errors
-    /// This board is not the leader, or no standby is ready.
+    /// This board is not the leader, or no standby is ready. A handover that has not begun expires
+    /// like a command.
     pub async fn hand_over(&self) -> Result<(), RequestError> {
         self.handover.call(()).await
     }
@@ -98,7 +103,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
 {
     /// Answers the calls of a handle. Returns whether the node has a new request.
     pub(crate) fn serve(&mut self, handle: &Handle<S>) -> bool {
-        let view = |clone: fn(&S) -> S| {
+        let view = |clone: fn(&S) -> S, _| {
             let holds_lease = self.node.as_ref().is_some_and(|node| node.output_lease().holds(self.clock.now()));
             let report = self.report();
             let is_active = holds_lease && report.reason.is_none();
@@ -106,17 +111,56 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
         };
         handle.view.start(view);
 
+        let now = self.clock.now();
+        handle.command.set_time(now);
+        handle.handover.set_time(now);
         let stopped = if self.shared.error().is_some() { Refused::Halted } else { Refused::NoLeader };
         let Some(node) = &mut self.node else {
-            handle.command.start(|_| CallStart::Done(Err(stopped.into())));
-            handle.handover.start(|()| CallStart::Done(Err(RequestError::Refused(stopped))));
+            handle.command.start(|_, _| CallStart::Done(Err(stopped.into())));
+            handle.handover.start(|(), _| CallStart::Done(Err(RequestError::Refused(stopped))));
             return false;
         };
-        handle.command.finish(|request| node.result(request).map_err(Error::of_request));
-        handle.handover.finish(|request| node.result(request).map_ok(drop));
-        let expiry = self.shared.checks.frame_expiry(None);
-        let has_submitted = handle.command.start(|command| self.replica.submit_within(node, &command, expiry).into());
-        has_submitted | handle.handover.start(|()| node.transfer(None).map_err(RequestError::Refused).into())
+        let expiry = self.shared.checks.command_expiry();
+        handle.handover.finish(|request, begin| match node.result(request) {
+            Poll::Pending if now >= begin + expiry && node.cancel(request).is_ok() => {
+                Poll::Ready(Err(RequestError::Refused(Refused::Expired)))
+            }
+            result => result.map_ok(drop),
+        });
+        let has_request = handle.handover.start(|(), begin| {
+            let request = if now < begin + expiry { node.transfer(None) } else { Err(Refused::Expired) };
+            request.map_err(RequestError::Refused).into()
+        });
+        has_request | self.serve_command(handle, now)
+    }
+
+    /// Returns whether the node has a new command.
+    fn serve_command(&mut self, handle: &Handle<S>, now: Instant) -> bool {
+        let Self { node: Some(node), shared, abandoned, .. } = self else { return false };
+        let expiry = shared.checks.command_expiry();
+        abandoned.take_if(|request| shared.forwarded_result(node, *request).is_ready());
+        handle.command.finish(|request, begin| match shared.forwarded_result(node, request) {
+            // Without a quorum, the node cannot learn what has become of a command that has left it.
+            Poll::Pending if now >= begin + expiry + shared.checks.commit_time() => {
+                *abandoned = Some(request);
+                shared.note_unanswered();
+                Poll::Ready(Err(Error::Lost(Lost::LeadershipLost)))
+            }
+            result => result.map_err(Error::of_request),
+        });
+        let is_ready = abandoned.is_none() && shared.may_request() && node.has_free_request();
+        if !is_ready && handle.command.asked_at().is_none_or(|begin| now < begin + expiry) {
+            return false;
+        }
+        handle.command.start(|command, begin| {
+            if !is_ready || now >= begin + expiry {
+                shared.note_unanswered();
+                return CallStart::Done(Err(Refused::Expired.into()));
+            }
+            let mut buffer = EncodedCommand::EMPTY;
+            let bytes = Replica::<S, BYTES>::encode_for(node.raft(), &command, &mut buffer.bytes);
+            bytes.and_then(|bytes| Ok(shared.forward(node, bytes, Some(begin + expiry - now))?)).into()
+        })
     }
 }
 

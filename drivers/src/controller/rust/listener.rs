@@ -8,8 +8,8 @@ use crate::parts::controller::{
 };
 use crate::transport::can::{CanFrame, raw_id};
 
-/// How many frames of command inputs can wait.
-pub(super) const QUEUE: usize = 16;
+/// The rows of the queue for command frames.
+pub(super) const QUEUE: usize = 32;
 
 pub(super) struct Listener<'a> {
     /// The command inputs come last, from `first_command` on.

@@ -1,17 +1,19 @@
 //! The memory of a controller.
 
-use core::cell::RefCell;
+use core::cell::{Cell, RefCell};
 use core::fmt;
 
 use quoring_core::Late;
 
-use super::commands::IN_FLIGHT;
 use super::frame_data::{ClassicFrameMemory, FrameData};
 use super::link::LinkMemory;
-use super::listener::Listener;
+use super::listener::{Listener, QUEUE};
 use super::node::BoardLog;
+use super::submissions::IN_FLIGHT;
 use super::{Board, Input, LARGEST_FRAME, LongFrameMemory, PINS, SecondBusMemory};
-use crate::parts::controller::{InputMailbox, InputState, Maintenance, OutputState, PinState, QueueCounters};
+use crate::parts::controller::{
+    InputMailbox, InputState, Maintenance, OutputState, PendingFrame, PinState, QueueCounters,
+};
 use crate::plain::PlainResources;
 use crate::store::paged::LogMemory;
 
@@ -47,7 +49,7 @@ pub struct Memory<
     const PAGES: usize = 32,
     const SLOTS: usize = DEFAULT_SLOTS,
 > {
-    /// One more request adds the spares after a rescue.
+    /// One more request is that of a handle, of the stop, or of a rescue.
     pub(super) node: PlainResources<'a, 128, 16, PEERS, FRAME, { IN_FLIGHT + 1 }, SESSIONS>,
     pub(super) links: LinkMemory<'a, B, PEERS, FRAME>,
     pub(super) log_memory: LogMemory<PAGES, FRAME>,
@@ -61,6 +63,7 @@ pub struct Memory<
     #[cfg(feature = "time")]
     pub(super) timers: Late<[crate::state::LocalTimer; SLOTS]>,
     pub(super) queue: Late<QueueCounters>,
+    pub(super) pending: Late<[Cell<PendingFrame>; QUEUE]>,
     pub(super) data: ClassicFrameMemory<SLOTS>,
     /// It replaces `data`.
     pub(super) long_data: Option<FrameData<'a>>,
@@ -92,6 +95,7 @@ impl<B: Board, const PEERS: usize, const FRAME: usize, const PAGES: usize, const
                 #[cfg(feature = "time")]
                 timers: Late::Empty,
                 queue: Late::Empty,
+                pending: Late::Empty,
                 data: ClassicFrameMemory::new(),
                 long_data: None,
             }

@@ -5,7 +5,7 @@ use core::fmt;
 use quoring_core::{Duration, Wait};
 
 use super::node::LogError;
-use super::{FlashFailed, SetupError};
+use super::{FlashFailed, SetupError, StopCause};
 use crate::parts::controller::{CycleWarning, ErrorCode, WarningKind};
 use crate::store::paged::Error as LogFailure;
 use crate::{Halt, StartError, UpdateError};
@@ -21,6 +21,8 @@ pub struct Report {
     pub wait: Option<Wait>,
     /// A misconfiguration or fault that does not stop the board.
     pub warning: Option<Warning>,
+    /// Why the board has last applied the stop command, if it has since its start.
+    pub stop: Option<StopCause>,
 }
 
 /// Why a board cannot become active. It also sends that on the bus, once a second.
@@ -28,7 +30,8 @@ pub struct Report {
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum Reason {
-    /// It does not receive the required input with this identifier.
+    /// It does not receive the required input with this identifier, or has lost the bus of this
+    /// command input.
     MissingInput(u32),
     /// The product called [`Cycle::unfit`](super::Cycle::unfit).
     OwnCheck,
@@ -72,6 +75,10 @@ pub enum Reason {
     NoRelease,
     /// The input with this identifier is missing, and the product has read it without asking.
     UncheckedInput(u32),
+    /// It waits until the stop command is applied. [`Report::stop`] has the cause.
+    Stopping,
+    /// It hears a board of another machine, and has not seen its own machine run since its start.
+    OtherMachine,
 }
 
 /// A misconfiguration or fault that does not stop a board. A `u32` is the identifier of a frame.
@@ -85,7 +92,7 @@ pub enum Warning {
     ShortFrame(u32, u8),
     /// The frames of an input arrive at this interval, which exceeds their timeout.
     ShortTimeout(u32, Duration),
-    /// A frame of a command input was dropped. After an overrun of the CAN controller, this is the
+    /// A frame of a command input has not become a command. After an overrun, this is the
     /// identifier of the first command input.
     DroppedCommand(u32),
     /// A monitored input is missing.
@@ -143,7 +150,8 @@ impl fmt::Display for Report {
             (None, Some(wait)) => write!(f, "the board {wait}")?,
             (None, None) => f.write_str("the board is fit")?,
         }
-        self.warning.map_or(Ok(()), |warning| write!(f, "; {warning}"))
+        self.warning.map_or(Ok(()), |warning| write!(f, "; {warning}"))?;
+        self.stop.map_or(Ok(()), |cause| write!(f, "; it has stopped the machine because {cause}"))
     }
 }
 
@@ -172,6 +180,10 @@ impl fmt::Display for Reason {
                  frames are not supported"
             ),
             Self::UnlistedPin(number) => write!(f, "the product uses pin {number}: add it to `with_pins`"),
+            Self::Stopping => f.write_str("the board waits until the stop command is applied"),
+            Self::OtherMachine => f.write_str(
+                "boards of two machines are on the bus: unplug those from the other machine, and hold ERASE on each",
+            ),
             Self::NoRelease => SetupError::NoRelease(0).fmt(f),
             Self::UnlistedTimer => f.write_str(
                 "list each deadline that ends an output in `with_timers`, as in `.with_timers(&[|state| state.until])`; \

@@ -1,24 +1,24 @@
 //! The controller of a Rust program.
 
-use core::cell::RefCell;
+use core::cell::{Cell, RefCell};
 use core::fmt;
 
 use quoring_core::{Duration, Instant};
 use quoring_ports::{Clock, Link, Medium, PolledStore};
 
 use super::binding::RustBinding;
-use super::commands::Submissions;
 use super::frame_data::DataRows;
 use super::hardware::Hardware;
-use super::listener::{Listener, QUEUE};
+use super::listener::Listener;
 use super::node::{BoardNode, Launcher, NodeParts};
+use super::submissions::Submissions;
 use super::{Board, Cycle, Handle, Input, Memory, PINS, Reason, Report, Settings, SetupError, Warning};
 use crate::UpdateError;
 use crate::parts::controller::{
     BoardReason, CommandQueue, ControllerState, ErrorCode, FrameAddress, InputMailbox, InputState, Maintenance,
     MaintenanceInbox, MaintenanceSettings, OutputState, PinState, QueueCounters, step,
 };
-use crate::plain::PlainNode;
+use crate::plain::{PlainNode, Request};
 #[cfg(feature = "time")]
 use crate::state::LocalTimer;
 use crate::typed::{Replica, TRAILER_LIMIT, TypedState};
@@ -33,7 +33,6 @@ pub struct Controller<'a, S: TypedState + 'static, B: Board, const BYTES: usize,
     pub(super) hardware: &'a RefCell<Hardware<'a, B>>,
     pub(super) listener: &'a Listener<'a>,
     pub(super) clock: B::Clock,
-    longest_gap: Duration,
     pub(super) launcher: Launcher<'a, B, FRAME, PAGES>,
     pub(super) node: Option<BoardNode<'a, B>>,
     pub(super) shared: ControllerState,
@@ -42,8 +41,8 @@ pub struct Controller<'a, S: TypedState + 'static, B: Board, const BYTES: usize,
     pub(super) pressed: u8,
     /// Whether frames have arrived after this cycle's poll of the node.
     pub(super) has_news: bool,
-    /// Whether the board has two buses, and this cycle has begun without emptying both ports.
-    pub(super) has_backlog: bool,
+    /// The command of a [`Handle`] that is still in flight, although its call has ended.
+    pub(super) abandoned: Option<Request>,
     /// The details of the error in `shared`, if that comes from the node.
     pub(super) error: Option<Reason>,
     /// Why the last call of the control function has failed.
@@ -90,10 +89,14 @@ impl<'a, S: TypedState + Default, B: Board, const BYTES: usize, const FRAME: usi
         let id = settings.board_id(board.id())?;
         let pages = board.flash().geometry().pages;
         let (config, longest_gap) = settings.config(id, board.flash_timing(), pages).map_err(SetupError::Config)?;
+        settings.check_expiries(longest_gap)?;
         let clock = board.clock();
         let link = memory.links.open(board, &settings, &config, |bus, commands| settings.filters(bus, commands))?;
         let hardware = link.hardware;
-        let shared = ControllerState::new(settings.for_cycles(&config, &mut hardware.borrow_mut().board), clock.now());
+        let shared = ControllerState::new(
+            settings.for_cycles(&config, longest_gap, &mut hardware.borrow_mut().board),
+            clock.now(),
+        );
         let health = FrameAddress::of(settings.health_id);
         let has_id_page = hardware.borrow().has_id_page;
         let maintenance = Maintenance::new(MaintenanceSettings { health, id, boards: config.voters, has_id_page });
@@ -103,13 +106,14 @@ impl<'a, S: TypedState + Default, B: Board, const BYTES: usize, const FRAME: usi
             .fill(core::array::from_fn(|_| (Input::optional(0, 0, Duration::ZERO), InputMailbox::default())));
         let used = inputs.iter_mut().zip(settings.all_inputs()).map(|((place, _), input)| *place = input).count();
         let width = data.inputs.width;
+        let pending = memory.pending.fill(core::array::from_fn(|_| Cell::default()));
         let listener = &*memory.listener.fill(Listener {
             inputs: inputs.get(..used).unwrap_or_default(),
             first_command: used - settings.commands.len(),
             outputs: settings.outputs,
             bytes: data.mailboxes,
             width,
-            queue: CommandQueue::new(memory.queue.fill(QueueCounters::default()), data.queue, QUEUE, width),
+            queue: CommandQueue::new(memory.queue.fill(QueueCounters::default()), data.queue, pending, width),
             health,
             inbox: MaintenanceInbox::default(),
         });
@@ -122,14 +126,13 @@ impl<'a, S: TypedState + Default, B: Board, const BYTES: usize, const FRAME: usi
             hardware,
             listener,
             clock,
-            longest_gap,
             launcher,
             node: None,
             shared,
             maintenance: memory.maintenance.fill(RefCell::new(maintenance)),
             pressed: 0,
             has_news: false,
-            has_backlog: false,
+            abandoned: None,
             error: None,
             failure: None,
             state_error: None,
@@ -209,7 +212,7 @@ impl<'a, S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const 
     /// little more than the election timeout. The loss of
     /// [one of two buses](Settings::with_second_bus) can take longer.
     pub const fn longest_gap(&self) -> Duration {
-        self.longest_gap
+        self.shared.checks.settings.longest_gap
     }
 
     /// Returns what is wrong with the board, as of the last cycle.
@@ -223,7 +226,12 @@ impl<'a, S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const 
         let state_error =
             state_error.or_else(|| self.node.as_ref()?.keeps_deadline().then_some(UpdateError::DeadlineKept));
         let warning = state_error.map(Warning::State).or_else(|| Warning::of(self.shared.checks.warning()));
-        Report { reason, wait: self.node.as_ref().and_then(PlainNode::waits_for), warning }
+        Report {
+            reason,
+            wait: self.node.as_ref().and_then(PlainNode::waits_for),
+            warning,
+            stop: self.shared.last_stop(),
+        }
     }
 
     /// Returns the node once it has started, for example to read its status or to prefer a leader.
@@ -272,6 +280,8 @@ impl<'a, S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const 
             _ if self.node.is_none() => Some(Reason::NoMachineId),
             (_, Some(BoardReason::Input { id, .. })) => Some(Reason::MissingInput(id)),
             (_, Some(BoardReason::Output { id, .. })) => Some(Reason::BusFault(id)),
+            (_, Some(BoardReason::Stopping(_))) => Some(Reason::Stopping),
+            (_, Some(BoardReason::OtherMachine)) => Some(Reason::OtherMachine),
             (_, Some(BoardReason::Blocked)) => Some(Reason::Blocked),
             (_, Some(BoardReason::OversizedCommand)) => {
                 self.node.as_ref().map(|node| Reason::OversizedCommand(node.command_limit().min(BYTES)))

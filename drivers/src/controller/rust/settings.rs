@@ -388,11 +388,13 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         config.time_stamps && config.capabilities.is_held()
     }
 
-    pub(super) fn for_cycles(&self, config: &Config, board: &mut impl Board) -> CycleSettings {
+    pub(super) fn for_cycles(&self, config: &Config, longest_gap: Duration, board: &mut impl Board) -> CycleSettings {
         let Config { election_timeout, heartbeat_interval, .. } = *config;
         CycleSettings {
             election_timeout,
             heartbeat_interval,
+            longest_gap,
+            has_stop_command: self.stop_command.flatten().is_some(),
             release: self.longest_release(),
             drift_ppm: self.drift_ppm,
             default_release: self.default_release(),

@@ -88,6 +88,8 @@ pub enum SetupError {
     OwnFrame(u32),
     /// The periodic outputs, up to the one with this identifier, exceed the declared bus load.
     OutputLoad(u32),
+    /// The command input with this identifier expires sooner than this longest gap.
+    Expiry(u32, quoring_core::Duration),
 }
 
 impl fmt::Display for SetupError {
@@ -127,6 +129,12 @@ impl fmt::Display for SetupError {
                 "name the command that makes the product safe when a command may have been lost: add \
                  `.with_stop_command(&Command::Stop)` to the settings, or `.without_stop_command()` if the outputs \
                  follow only the inputs",
+            ),
+            Self::Expiry(id, gap) => write!(
+                f,
+                "a failover would lose the frames {id:#x}: give `within` at least {} us, remove that call, or add \
+                 `may_be_lost`",
+                gap.0
             ),
             Self::NoRelease(number) => write!(
                 f,

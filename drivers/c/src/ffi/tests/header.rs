@@ -19,8 +19,8 @@ use crate::counters::RawCounter;
 use crate::ffi::binding::{RawBinding, RawBoard, RawQueue};
 use crate::ffi::config::Addition;
 use crate::ffi::slots::{
-    COMMAND, LIVE, MONITORED, OPTIONAL, RawCommand, RawFrame, RawInputResults, RawInputSlot, RawMatch, RawOutputSlot,
-    RawPin, RawTimer, offset_after_data,
+    COMMAND, LIVE, MONITORED, OPTIONAL, RawFrame, RawInputResults, RawInputSlot, RawMatch, RawOutputSlot, RawPin,
+    RawTimer, offset_after_data,
 };
 use crate::ffi::{
     CrcFunction, EXTENDED, FD, NO_READ_BACK, RawApp, RawCan, RawCanFrame, RawFlash, RawHooks, RawLink, RawRs485,
@@ -127,6 +127,7 @@ fn conditions_of_controller() -> Vec<String> {
         format!("QUORING_SLOT_MONITORED == {MONITORED} && QUORING_SLOT_LIVE == {LIVE}"),
         format!("QUORING_SLOT_COMMAND == {COMMAND} && QUORING_SLOT_OPTIONAL == {OPTIONAL}"),
         format!("QUORING_QUEUED_HEADER == {}", CommandQueue::row_size(0)),
+        format!("QUORING_PENDING_WORDS == {}", crate::ffi::binding::PENDING_WORDS),
     ];
     layout!(all, RawFlashTiming, quoring_flash_timing_t: write_us, erase_us, erases_in_background);
     layout!(all, RawReason, quoring_reason_t: id, error, kind, bus, cause);
@@ -136,15 +137,15 @@ fn conditions_of_controller() -> Vec<String> {
         queue_code = parts, stop_command, stop_size, health_id, service_flags, data_bytes, omits_service, omits_stop,
         is_open, inbox, service = maintenance);
     layout!(all, RawProgram, quoring_program_t: start, control, board, config, margin_us, port_margin_us, flash_timing,
-        tend_bus, withdrawals, node, reason, warning, pressed, memory);
-    layout!(all, RawQueue, quoring_queue_t: rows, capacity, is_repeat, add_filter, add_exact_filter, on_overrun,
-        counters, has_filters);
+        tend_bus, withdrawals, node, reason, warning, pressed, stop, memory);
+    layout!(all, RawQueue, quoring_queue_t: rows, pending, capacity, is_repeat, add_filter, add_exact_filter, on_overrun,
+        counters, has_filters, ignored_size, ignored_input);
     layout!(all, RawInputSlot, quoring_input_slot_t: next, r#match = matching, kind, mailbox, state);
     layout!(all, RawOutputSlot, quoring_output_slot_t: next, change = min_interval_us, kind, state);
     layout!(all, RawMatch, quoring_match_t: id_mask, position, mask, value, received_id, own = input);
     layout!(all, RawPin, quoring_pin_t: drive_until, release_us, min_off_us, own);
     layout!(all, RawTimer<TimerState>, quoring_timer_t: deadline, end_us, own);
-    layout!(all, RawCommand, quoring_command_t: within_us, has_ended, result, response, response_size, own = next);
+    layout!(all, crate::controller::commands::CommandSlot, quoring_command_t: within_us, has_ended, result, response, response_size, own = next);
     layout!(all, RawBoard, quoring_board_t: memory, memory_size, send_until, drive_until, release_us, feed_watchdog,
         is_begin_pressed, is_erase_pressed, reset);
     all

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU8};
 use std::{ptr, slice, thread};
 
-use quoring::parts::controller::CommandQueue;
+use quoring::parts::controller::{CommandQueue, PendingFrame};
 
 use super::board::{Devices, config};
 use crate::code::Code;
@@ -49,6 +49,7 @@ struct Firmware {
     drive: WithData<RawOutputSlot>,
     keypad: CommandInput,
     queue: RawQueue,
+    pending: [Cell<PendingFrame>; CAPACITY],
     rows: [AtomicU8; CAPACITY * CommandQueue::row_size(WIDTH)],
 }
 
@@ -120,6 +121,7 @@ fn list_slots() {
         tables.command_inputs.0.set(declare((&raw mut FIRMWARE.keypad).cast(), KEYPAD, 0));
         FIRMWARE.keypad.1.kind = Cell::new(COMMAND);
         FIRMWARE.queue.rows = Cell::new((&raw const FIRMWARE.rows).cast());
+        FIRMWARE.queue.pending = Cell::new((&raw const FIRMWARE.pending).cast());
         FIRMWARE.queue.capacity = Cell::new(CAPACITY);
         tables.queue.set((&raw const FIRMWARE.queue).as_ref());
     }

@@ -16,6 +16,7 @@ use embassy_sync::blocking_mutex::CriticalSectionMutex;
 use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
 use embassy_sync::mutex::Mutex;
 use embassy_sync::waitqueue::CriticalSectionWaker;
+use quoring_core::Instant;
 
 use crate::plain::Request;
 
@@ -25,13 +26,16 @@ pub(super) struct CallMailbox<Q, A> {
     // A lock-free waker would spin in a caller whose interrupt has preempted `wake`.
     caller: CriticalSectionWaker,
     stage: CriticalSectionMutex<CallStage<Q, A>>,
+    /// The time of the last cycle. A caller has no clock.
+    now: CriticalSectionMutex<Instant>,
 }
 
 enum CallStage<Q, A> {
     Idle,
-    Asked(Q),
+    /// The call began at this time, or later.
+    Asked(Q, Instant),
     /// The controller has taken the question, and may have passed it to its node.
-    Busy(Option<Request>),
+    Busy(Option<(Request, Instant)>),
     Done(A),
 }
 
@@ -50,10 +54,12 @@ impl<T, E> From<Result<Request, E>> for CallStart<Result<T, E>> {
 impl<Q, A> CallMailbox<Q, A> {
     pub(super) const fn new() -> Self {
         let stage = CriticalSectionMutex::new(CallStage::Idle);
-        Self { turn: Mutex::new(()), caller: CriticalSectionWaker::new(), stage }
+        let now = CriticalSectionMutex::new(Instant(0));
+        Self { turn: Mutex::new(()), caller: CriticalSectionWaker::new(), stage, now }
     }
 
     pub(super) async fn call(&self, question: Q) -> A {
+        let begin = self.now.lock(|now| *now);
         let _turn = self.turn.lock().await;
         let mut question = Some(question);
         poll_fn(|cx| {
@@ -62,7 +68,8 @@ impl<Q, A> CallMailbox<Q, A> {
                 if matches!(stage, CallStage::Busy(_)) {
                     return Poll::Pending;
                 }
-                match question.take().map_or_else(|| replace(stage, CallStage::Idle), CallStage::Asked) {
+                match question.take().map_or_else(|| replace(stage, CallStage::Idle), |it| CallStage::Asked(it, begin))
+                {
                     CallStage::Done(answer) => return Poll::Ready(answer),
                     other => *stage = other,
                 }
@@ -72,13 +79,24 @@ impl<Q, A> CallMailbox<Q, A> {
         .await
     }
 
-    /// Passes a waiting question to `start`, with interrupts on. Returns whether it is pending.
-    pub(super) fn start(&self, start: impl FnOnce(Q) -> CallStart<A>) -> bool {
+    /// Sets the time at which the next calls begin.
+    pub(super) fn set_time(&self, time: Instant) {
+        self.now.lock(|now| *now = time);
+    }
+
+    /// Returns when the call began whose question waits.
+    pub(super) fn asked_at(&self) -> Option<Instant> {
+        self.with_stage(|stage| if let CallStage::Asked(_, begin) = stage { Some(*begin) } else { None })
+    }
+
+    /// Passes a waiting question and the beginning of its call to `start`, with interrupts on.
+    /// Returns whether it is pending.
+    pub(super) fn start(&self, start: impl FnOnce(Q, Instant) -> CallStart<A>) -> bool {
         let asked = self
-            .with_stage(|stage| matches!(stage, CallStage::Asked(_)).then(|| replace(stage, CallStage::Busy(None))));
-        let Some(CallStage::Asked(question)) = asked else { return false };
-        match start(question) {
-            CallStart::Pending(request) => self.set(CallStage::Busy(Some(request))),
+            .with_stage(|stage| matches!(stage, CallStage::Asked(..)).then(|| replace(stage, CallStage::Busy(None))));
+        let Some(CallStage::Asked(question, begin)) = asked else { return false };
+        match start(question, begin) {
+            CallStart::Pending(request) => self.set(CallStage::Busy(Some((request, begin)))),
             CallStart::Done(answer) => {
                 self.set(CallStage::Done(answer));
                 return false;
@@ -88,9 +106,9 @@ impl<Q, A> CallMailbox<Q, A> {
     }
 
     /// Asks `result` for the answer to a pending question.
-    pub(super) fn finish(&self, result: impl FnOnce(Request) -> Poll<A>) {
+    pub(super) fn finish(&self, result: impl FnOnce(Request, Instant) -> Poll<A>) {
         let request = self.with_stage(|stage| if let CallStage::Busy(request) = stage { *request } else { None });
-        if let Some(Poll::Ready(answer)) = request.map(result) {
+        if let Some(Poll::Ready(answer)) = request.map(|(request, begin)| result(request, begin)) {
             self.set(CallStage::Done(answer));
         }
     }

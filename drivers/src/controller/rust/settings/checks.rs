@@ -1,6 +1,6 @@
 //! Finds the mistakes in a product's settings.
 
-use quoring_core::Instant;
+use quoring_core::{Duration, Instant};
 
 use super::Settings;
 use crate::controller::rust::data_limit;
@@ -55,6 +55,12 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
             }
         }
         Ok(())
+    }
+
+    /// Checks that no frame expires in a failover, unless it may be lost.
+    pub(in crate::controller) fn check_expiries(&self, longest_gap: Duration) -> Result<(), SetupError> {
+        let short = self.commands.iter().map(CommandInput::as_input).find(|input| input.expires_within(longest_gap));
+        short.map_or(Ok(()), |input| Err(SetupError::Expiry(input.address.id, longest_gap)))
     }
 
     /// Checks that no input or output has more than `limit` bytes.

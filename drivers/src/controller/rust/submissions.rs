@@ -1,0 +1,158 @@
+//! The commands of `control`, from their submission until it has seen their results.
+
+use core::mem::{Discriminant, discriminant};
+use core::task::Poll;
+
+use quoring_core::{EntryId, Lost, Refused, Response};
+use quoring_ports::{Clock, Link, PolledStore};
+
+use crate::parts::controller::{ControllerState, EncodedCommand, Turn, is_decision_over};
+use crate::plain::{PlainNode, Request};
+use crate::typed::{Error, Replica, TypedState};
+
+/// How many commands of the product can be in flight.
+pub(super) const IN_FLIGHT: usize = 4;
+
+/// How a command gets into the log.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum CommandRoute {
+    /// As a decision of the leader.
+    Decision,
+    /// Through the session of any board.
+    Session,
+}
+
+/// There is at most one command of each variant, so one that is submitted in each cycle cannot
+/// crowd out a STOP.
+pub(super) struct Submissions<C>([SubmissionSlot<C>; IN_FLIGHT]);
+
+struct SubmissionSlot<C> {
+    /// That of its last command.
+    variant: Option<Discriminant<C>>,
+    stage: SubmissionStage,
+    turn: Turn,
+}
+
+#[derive(Clone, Copy)]
+enum SubmissionStage {
+    Free,
+    Appended(EntryId),
+    Forwarded(Request),
+    /// The next cycle shows the result.
+    Done(Result<Response, Error>),
+    /// This cycle shows it.
+    Ended(Result<Response, Error>),
+}
+
+/// Returns whether the error is that of a command which exceeds `BYTES` or `FRAME`.
+pub(super) const fn is_oversized(error: Error) -> bool {
+    matches!(error, Error::CommandTooLong { .. } | Error::Refused(Refused::TooLarge { .. }))
+}
+
+impl<C> Submissions<C> {
+    pub(super) fn new() -> Self {
+        Self(core::array::from_fn(|_| SubmissionSlot {
+            variant: None,
+            stage: SubmissionStage::Free,
+            turn: Turn::default(),
+        }))
+    }
+
+    /// Submits a command if it is its turn. Returns whether it has, and the command is not too
+    /// large.
+    pub(super) fn submit<S: TypedState<Command = C>, const BYTES: usize>(
+        &mut self,
+        node: &mut PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
+        state: &mut ControllerState,
+        (command, route): (&C, CommandRoute),
+    ) -> bool {
+        if !(if route == CommandRoute::Decision { state.decides(node.raft()) } else { state.may_request() }) {
+            return false;
+        }
+        let (variant, place) = (Some(discriminant(command)), state.next_place());
+        let Some(slot) = self.find_slot(variant, place, state) else { return false };
+        let mut buffer = EncodedCommand::EMPTY;
+        let stage = match Replica::<S, BYTES>::encode_for(node.raft(), command, &mut buffer.bytes) {
+            Ok(bytes) if route == CommandRoute::Session => {
+                state.forward(node, bytes, None).map(SubmissionStage::Forwarded).map_err(Error::from)
+            }
+            Ok(bytes) => match state.decide(node, bytes) {
+                Some(result) => result.map(SubmissionStage::Appended).map_err(Error::from),
+                None => return false,
+            },
+            Err(error) => Err(error),
+        };
+        state.grant_turn(&mut slot.turn, place);
+        (slot.variant, slot.stage) = (variant, stage.unwrap_or_else(|error| SubmissionStage::Done(Err(error))));
+        !stage.is_err_and(is_oversized)
+    }
+
+    /// Returns the slot of this variant, or else a free one. Without one, the command waits.
+    fn find_slot(
+        &mut self,
+        variant: Option<Discriminant<C>>,
+        place: u16,
+        state: &mut ControllerState,
+    ) -> Option<&mut SubmissionSlot<C>> {
+        let is_own = |slot: &SubmissionSlot<C>| {
+            slot.variant == variant && (!matches!(slot.stage, SubmissionStage::Free) || slot.turn.is_kept())
+        };
+        let has_own = self.0.iter().any(is_own);
+        let is_free = |slot: &SubmissionSlot<C>| match slot.stage {
+            SubmissionStage::Free => is_own(slot) || !has_own,
+            SubmissionStage::Ended(_) => is_own(slot),
+            _ => false,
+        };
+        if let Some(row) = self.0.iter().position(|slot| is_free(slot) && slot.turn.admits(place)) {
+            return self.0.get_mut(row);
+        }
+        state.note_waiting(self.0.iter().any(is_free));
+        self.0.iter_mut().filter(|slot| is_own(slot) || !has_own).for_each(|slot| slot.turn.refuse(place));
+        None
+    }
+
+    /// Returns whether a command has been too large in this cycle.
+    pub(super) fn has_oversized(&self) -> bool {
+        self.0.iter().any(|slot| matches!(slot.stage, SubmissionStage::Done(Err(error)) if is_oversized(error)))
+    }
+
+    /// Returns the result of this variant, if it has arrived in this cycle.
+    pub(super) fn result(&self, command: &C) -> Option<Result<Response, Error>> {
+        self.0.iter().find_map(|slot| match slot.stage {
+            SubmissionStage::Ended(result) if slot.variant == Some(discriminant(command)) => Some(result),
+            _ => None,
+        })
+    }
+
+    /// Keeps the response to an applied entry, if that is a decision of this board.
+    pub(super) fn note_applied(&mut self, entry: EntryId, response: &Response) {
+        for slot in &mut self.0 {
+            if matches!(slot.stage, SubmissionStage::Appended(own) if own == entry) {
+                slot.stage = SubmissionStage::Done(Ok(*response));
+            }
+        }
+    }
+
+    /// Frees the slots whose results the last cycle has shown, and fetches the new results.
+    pub(super) fn collect(
+        &mut self,
+        node: &mut PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
+        state: &mut ControllerState,
+    ) {
+        for slot in &mut self.0 {
+            slot.turn.begin_cycle();
+            slot.stage = match slot.stage {
+                SubmissionStage::Appended(entry) if is_decision_over(node.raft(), entry) => {
+                    SubmissionStage::Ended(Err(Error::Lost(Lost::LeadershipLost)))
+                }
+                SubmissionStage::Forwarded(request) => match state.forwarded_result(node, request) {
+                    Poll::Ready(result) => SubmissionStage::Ended(result.map_err(Error::of_request)),
+                    Poll::Pending => continue,
+                },
+                SubmissionStage::Done(result) => SubmissionStage::Ended(result),
+                SubmissionStage::Ended(_) => SubmissionStage::Free,
+                SubmissionStage::Free | SubmissionStage::Appended(_) => continue,
+            };
+        }
+    }
+}
