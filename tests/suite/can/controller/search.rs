@@ -37,10 +37,11 @@ impl Setup {
         let timing = random.below(4);
         let classic = if timing == 3 { CanConfig::standard(0x680, 500_000) } else { BUS };
         let (boards, bus) = (3 - u8::from(self.has_witness), if self.has_long_frames { FD_BUS } else { classic });
+        let load = if self.has_long_frames { 2 } else { 0 };
         let mut settings = match timing {
             0 => settings(boards, bus),
-            2 => derived(boards, bus).with_bus_load(0).with_release(RELEASE),
-            _ => derived(boards, bus).with_bus_load(0),
+            2 => derived(boards, bus).with_bus_load(load).with_release(RELEASE),
+            _ => derived(boards, bus).with_bus_load(load),
         };
         if self.has_key {
             settings = settings.with_key(key(0));
