@@ -109,6 +109,13 @@ impl NodeTiming {
         Duration(config.takeover_bound(self.round_trip, write).0.saturating_add(erases.0))
     }
 
+    /// Returns by how much the commands that wait in a failover lengthen that gap: for their commit,
+    /// and for the report of a standby that it has applied them.
+    #[cfg(feature = "controller")]
+    pub(crate) fn gate_delay(&self) -> Duration {
+        self.flash.longest_write() + self.round_trip.times(2)
+    }
+
     /// Returns the longest delay by the flash in each phase of a failover, and the further delay by
     /// erases in all phases together.
     ///

@@ -27,6 +27,7 @@ mod senders;
 mod sensors;
 mod state_type;
 mod update;
+mod wishes;
 mod witness;
 mod workshop;
 

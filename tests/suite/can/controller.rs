@@ -7,9 +7,11 @@ mod backlog;
 mod board_check;
 mod checks;
 mod commands;
+mod decisions;
 mod fail_safe;
 mod failover;
 mod firmware;
+mod gate;
 mod handle;
 mod history;
 mod inputs;
@@ -26,6 +28,7 @@ mod repairs;
 mod search;
 mod second_bus;
 mod service;
+mod stops;
 mod timeouts;
 mod timers;
 mod updates;
@@ -34,7 +37,7 @@ mod witness;
 use std::ops::Range;
 
 use quoring::controller::{
-    Button, CanConfig, CommandInput, Cycle, FlashTiming, Input, Output, Pin, Reason, Settings, Warning,
+    Button, CanConfig, CommandInput, Cycle, FlashTiming, Input, Output, Pin, Reason, Settings, StopCause, Warning,
 };
 use quoring::testing::Machine;
 use quoring::typed::TypedState;
@@ -62,6 +65,7 @@ enum Command {
     Note(u16),
     Sample,
     Stop,
+    Idle,
 }
 
 impl TypedState for Pump {
@@ -79,6 +83,7 @@ impl TypedState for Pump {
             }
             Command::Sample => self.sample = checks::next_sample(),
             Command::Stop => (self.is_on, self.until) = (false, None),
+            Command::Idle => {}
         }
         self.notes
     }
@@ -208,6 +213,21 @@ fn reason(machine: &Machine<Pump>, board: usize) -> Option<Reason> {
 
 fn warning(machine: &Machine<Pump>, board: usize) -> Option<Warning> {
     machine.report(board)?.warning
+}
+
+/// Returns the cause of the last stop of each of three boards that has had one.
+fn stops(machine: &Machine<Pump>) -> Vec<StopCause> {
+    (0..3).filter_map(|board| machine.report(board)?.stop).collect()
+}
+
+/// Checks that the pin stays off, without even a pulse, while `scenario` runs and for some seconds.
+#[track_caller]
+fn assert_no_start(machine: &Machine<Pump>, scenario: impl FnOnce()) {
+    _ = machine.take_edges(Pin::new(0));
+    scenario();
+    machine.run_for(machine.longest_gap().times(4));
+    let edges = machine.take_edges(Pin::new(0));
+    assert!(!machine.is_pin_on() && edges.iter().all(|(.., is_on)| !is_on), "{edges:?}\n{machine}");
 }
 
 /// Returns whether the pin is on, and the output comes from this board.

@@ -200,7 +200,7 @@ void quoring_omit_stop_command(void);
 /* The queue length. Seven eighths of it hold the frames that wait to be applied, and consecutive
  * equal commands share a place. To change it, define a power of two from 4 in all source files. */
 #ifndef QUORING_QUEUED_FRAMES
-#define QUORING_QUEUED_FRAMES 32
+#define QUORING_QUEUED_FRAMES 64
 #endif
 
 typedef struct quoring_command_input {

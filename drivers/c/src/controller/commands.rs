@@ -13,7 +13,6 @@ use super::{BindingPointer, CBinding, Tables};
 use crate::code::Code;
 use crate::ffi::In;
 use crate::ffi::slots::RawCommand;
-use crate::functions::check_size;
 use crate::node::Node;
 
 /// `quoring_command_t`
@@ -40,22 +39,20 @@ enum CommandStage {
 pub fn submit(raw: BindingPointer, slot: Option<&'static CommandSlot>, bytes: In<u8>, size: usize) -> bool {
     let decides =
         |node: &Node, state: &ControllerState| state.decides(node.raft()) && !state.may_have_read_missing_input();
-    request(raw, slot, &decides, &|node, state| {
-        check_size(size, node.command_limit())?;
+    request(raw, slot, size, &decides, &|node, state| {
         Ok(state.decide(node, bytes.bytes(size)?).transpose()?.map(CommandStage::Appended))
     })
 }
 
 pub fn submit_local(raw: BindingPointer, slot: Option<&'static CommandSlot>, bytes: In<u8>, size: usize) -> bool {
     let within = slot.map(|slot| slot.within_us.get()).filter(|&time| time != 0).map(micros);
-    request(raw, slot, &|_, state| state.may_request(), &|node, state| {
-        check_size(size, node.command_limit())?;
+    request(raw, slot, size, &|_, state| state.may_request(), &|node, state| {
         Ok(Some(CommandStage::Forwarded(state.forward(node, bytes.bytes(size)?, within)?)))
     })
 }
 
 pub fn read(raw: BindingPointer, slot: Option<&'static CommandSlot>) -> bool {
-    request(raw, slot, &|_, state| state.may_request(), &|node, state| {
+    request(raw, slot, 0, &|_, state| state.may_request(), &|node, state| {
         let request = node.read()?;
         state.note_request();
         Ok(Some(CommandStage::Reading(request)))
@@ -69,10 +66,13 @@ type MakeRequest<'m> = &'m dyn Fn(&mut Node, &mut ControllerState) -> Result<Opt
 fn request(
     raw: BindingPointer,
     slot: Option<&'static CommandSlot>,
+    size: usize,
     is_allowed: &dyn Fn(&Node, &ControllerState) -> bool,
     make: MakeRequest<'_>,
 ) -> bool {
     let (Ok(mut binding), Some(slot)) = (CBinding::new(raw), slot) else { return false };
+    // A standby must not take over with a product that cannot send this command.
+    let is_oversized = binding.with_node(|node, _| size > node.command_limit()) == Some(true);
     let mut own = slot.state.get();
     let made = binding.with_node(|node, state| {
         if !is_allowed(node, state) {
@@ -84,22 +84,22 @@ fn request(
             state.note_waiting(is_free);
             return None;
         }
-        own.stage = make(node, state).unwrap_or_else(|error| Some(CommandStage::Done(error)))?;
+        let made = if is_oversized { Err(Code::E_TOO_LARGE) } else { make(node, state) };
+        own.stage = made.unwrap_or_else(|error| Some(CommandStage::Done(error)))?;
         state.grant_turn(&mut own.turn, place);
-        Some(own.stage)
+        Some(())
     });
     slot.state.set(own);
-    let Some(stage) = made.flatten() else { return false };
+    let has_made = made.flatten().is_some();
     // The product may have cleared `has_ended`, so only the list tells whether the slot is in it.
-    if !slots(binding.tables).any(|listed| listed.is(slot)) {
+    if has_made && !slots(binding.tables).any(|listed| listed.is(slot)) {
         slot.next.set(binding.tables.commands.replace(Some(slot)));
     }
-    let is_oversized = matches!(stage, CommandStage::Done(Code::E_TOO_LARGE));
     if is_oversized {
         report_oversized_command(&mut binding);
         binding.publish();
     }
-    !is_oversized
+    has_made && !is_oversized
 }
 
 fn slots(tables: &Tables) -> impl Iterator<Item = &'static CommandSlot> {

@@ -4,7 +4,7 @@ use core::mem::take;
 
 use quoring_core::{Duration, Instant, Raft, Refused, RequestId};
 
-use super::ledger::{CommandLedger, EncodedCommand, NEXT_LEADER, NoCommand, digest, digest_bit};
+use super::ledger::{CommandLedger, EncodedCommand, NEXT_LEADER, NoCommand, digest, digest_bit, has_caught_up};
 use super::queue::{PendingFrame, QueuedFrame};
 
 /// Equal frames share a row if they arrive within this fraction of their expiry. So a repeating
@@ -23,12 +23,12 @@ impl CommandLedger<'_> {
                 self.queue.clear();
             }
         } else if refused > 0 {
-            self.forget(refused, self.state.heard_after + self.state.default_expiry);
+            self.forget(raft, refused, 0, self.state.heard_after + self.state.default_expiry);
         }
         while let Some(position) = self.queue.admit_next() {
             self.admit(raft, position, has_state);
             if self.queue.len() > self.queue.ledger_capacity() {
-                self.make_space();
+                self.make_space(raft);
             }
         }
 
@@ -119,7 +119,7 @@ impl CommandLedger<'_> {
     }
 
     /// Frees a row: one whose loss is harmless, or else the oldest.
-    fn make_space(&mut self) {
+    fn make_space(&mut self, raft: &Raft<'_>) {
         if let Some(position) = self.queue.find(&|frame| frame.may_be_lost && frame.appended == 0) {
             return self.discard(position, NoCommand::Refused);
         }
@@ -132,15 +132,17 @@ impl CommandLedger<'_> {
             Some(position) => {
                 self.queue.update(position, &|frame| frame.count = frame.count.saturating_add(oldest.count))
             }
-            None => self.forget(oldest.count.into(), oldest.deadline),
+            None => self.forget(raft, oldest.count.into(), oldest.appended.into(), oldest.deadline),
         }
     }
 
-    fn forget(&mut self, count: u32, deadline: Instant) {
-        if self.state.forgotten == 0 {
-            self.state.forgotten_deadline = deadline.min(self.now + self.state.default_expiry);
-        }
-        self.state.forgotten = self.state.forgotten.saturating_add(count);
+    /// Only counts some frames, of which the board has appended the first ones.
+    fn forget(&mut self, raft: &Raft<'_>, count: u32, appended: u32, deadline: Instant) {
+        // No other board appends the others for this leader. Counted, they could hide in a flood.
+        let is_lost = appended < count && raft.leads().is_some() && has_caught_up(raft);
+        self.state.has_overflowed |= is_lost;
+        let deadline = deadline.min(self.now + self.state.default_expiry);
+        self.state.forgotten.add(if is_lost { appended } else { count }, deadline);
     }
 }
 

@@ -2,10 +2,10 @@
 
 use core::mem::take;
 
-use quoring_core::{Instant, Raft};
+use quoring_core::Instant;
 use quoring_ports::{Clock, Link, PolledStore};
 
-use super::ledger::{CommandLedger, EncodedCommand};
+use super::ledger::{CommandLedger, EncodedCommand, ForgottenFrames, has_caught_up};
 use super::queue::{CommandQueue, PendingFrame};
 use super::report_oversized_command;
 use super::stop::StopCause;
@@ -69,7 +69,7 @@ impl CommandLedger<'_> {
         let leader = raft.leader_report();
         if self.state.was_away && leader.is_some_and(|leader| !leader.is_settling) {
             self.queue.clear();
-            self.state.forgotten = 0;
+            self.state.forgotten = ForgottenFrames::default();
         }
         self.state.was_away &= leader.is_none() && raft.leads().is_none();
 
@@ -120,7 +120,8 @@ impl CommandLedger<'_> {
         &mut self,
         node: &mut PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
     ) -> Option<StopCause> {
-        if self.state.was_away || self.find_expired(self.now).is_none() && !self.has_forgotten_expired(self.now) {
+        if self.state.was_away || self.find_expired(self.now).is_none() && !self.state.forgotten.have_expired(self.now)
+        {
             self.state.read = None;
             return None;
         }
@@ -130,9 +131,9 @@ impl CommandLedger<'_> {
         result.ok()?;
 
         self.drop_repeats(node.raft().term());
-        let mut is_lost = self.has_forgotten_expired(begin);
+        let mut is_lost = self.state.forgotten.have_expired(begin);
         if is_lost {
-            (self.state.forgotten, self.state.dropped) = (0, Some(0));
+            (self.state.forgotten, self.state.dropped) = (ForgottenFrames::default(), Some(0));
         }
         while let Some(position) = self.find_expired(begin) {
             let frame = self.queue.get(position);
@@ -153,12 +154,12 @@ impl CommandLedger<'_> {
         self.queue.find(&|frame| frame.appended == 0 && frame.deadline < time)
     }
 
-    fn has_forgotten_expired(&self, time: Instant) -> bool {
-        self.state.forgotten > 0 && self.state.forgotten_deadline < time
-    }
-
     /// A standby's overrun does not matter, unless it takes over before the frame has expired.
     fn find_overrun(&mut self) -> Option<StopCause> {
+        if take(&mut self.state.has_overflowed) {
+            self.state.dropped = Some(0);
+            return Some(StopCause::LostFrame);
+        }
         if self.queue.take_overrun() {
             self.state.overrun_until = self.now + self.state.default_expiry;
             self.state.dropped = Some(0);
@@ -171,19 +172,9 @@ impl CommandLedger<'_> {
 
     fn end_cycle(&mut self) {
         let has_any = |is_wanted: &dyn Fn(&PendingFrame) -> bool| {
-            self.state.forgotten > 0 || self.queue.find(&|frame| !frame.may_be_lost && is_wanted(frame)).is_some()
+            self.state.forgotten.count > 0 || self.queue.find(&|frame| !frame.may_be_lost && is_wanted(frame)).is_some()
         };
         (self.state.has_frames, self.state.has_early_frames) = (has_any(&|_| true), has_any(&|frame| frame.is_early));
         self.state.heard_after = self.state.heard_after.max(self.state.drained_at);
-    }
-}
-
-/// Returns whether a leader has applied all inherited entries, or a standby all entries that it has
-/// got from its leader.
-fn has_caught_up(raft: &Raft<'_>) -> bool {
-    let inherited = raft.last_inherited();
-    match raft.leads() {
-        Some(_) => raft.applied() > inherited.index,
-        None => raft.leader().is_some() && inherited.term == raft.term() && raft.applied() >= inherited.index,
     }
 }

@@ -99,9 +99,7 @@ pub struct LedgerState {
     /// The term of the known leader, and the term that this board leads.
     pub(super) leader: Option<Term>,
     pub(super) leads: Option<Term>,
-    /// The frames for which there was no space, and when the first of them expires.
-    pub(super) forgotten: u32,
-    pub(super) forgotten_deadline: Instant,
+    pub(super) forgotten: ForgottenFrames,
     /// One bit for the digest of each entry without a match, in and after the cycle at `late_at`.
     pub(super) late_digests: u32,
     pub(super) late_at: Instant,
@@ -112,6 +110,8 @@ pub struct LedgerState {
     /// The command input of a frame that has not become a command, until the cycle warns of it.
     pub(super) dropped: Option<u16>,
     pub(super) has_oversized: bool,
+    /// Whether a leader has had no space for a frame that it has not appended.
+    pub(super) has_overflowed: bool,
     /// Whether the frames so far have arrived while the node started.
     pub(super) is_starting: bool,
     /// Whether the board may never see the entries for its frames.
@@ -121,6 +121,39 @@ pub struct LedgerState {
     /// Whether frames that must not be lost were waiting after the last poll, and early ones.
     pub(in crate::controller) has_frames: bool,
     pub(in crate::controller) has_early_frames: bool,
+}
+
+/// The frames for which there was no space. They are due in batches, so that a lasting backlog is no
+/// loss while each frame is applied in time.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct ForgottenFrames {
+    pub(super) count: u32,
+    /// How many of them are due by `deadline`, and when the newest one expires.
+    batch: u32,
+    deadline: Instant,
+    newest: Instant,
+}
+
+impl ForgottenFrames {
+    pub(super) const fn add(&mut self, count: u32, deadline: Instant) {
+        (self.count, self.newest) = (self.count.saturating_add(count), deadline);
+        self.renew_batch();
+    }
+
+    const fn confirm(&mut self) {
+        (self.count, self.batch) = (self.count.saturating_sub(1), self.batch.saturating_sub(1));
+        self.renew_batch();
+    }
+
+    const fn renew_batch(&mut self) {
+        if self.batch == 0 {
+            (self.batch, self.deadline) = (self.count, self.newest);
+        }
+    }
+
+    pub(super) fn have_expired(&self, time: Instant) -> bool {
+        self.count > 0 && self.deadline < time
+    }
 }
 
 impl LedgerState {
@@ -194,7 +227,7 @@ impl CommandLedger<'_> {
                 (frame.count, frame.appended) = (frame.count - 1, frame.appended.saturating_sub(1));
             }),
             Some(position) => self.queue.remove(position),
-            None if self.state.forgotten > 0 => self.state.forgotten -= 1,
+            None if self.state.forgotten.count > 0 => self.state.forgotten.confirm(),
             None if is_own => {}
             None => {
                 let earlier = if self.state.heard_after <= self.state.late_at { self.state.late_digests } else { 0 };
@@ -210,7 +243,7 @@ impl CommandLedger<'_> {
     /// Removes the oldest frames while the state reflects them, as of an entry of this term. All
     /// boards decide that alike, because they have applied the same frames before.
     pub(super) fn drop_repeats(&self, term: Term) {
-        if self.state.forgotten > 0 || !self.decoder.has_repeat_filter() {
+        if self.state.forgotten.count > 0 || !self.decoder.has_repeat_filter() {
             return;
         }
         for may_be_lost in [false, true] {
@@ -233,4 +266,14 @@ pub(super) fn digest(raft: &Raft<'_>, command: &[u8]) -> u32 {
 
 pub(super) const fn digest_bit(digest: u32) -> u32 {
     1 << (digest % u32::BITS)
+}
+
+/// Returns whether a leader has applied all inherited entries, or a standby all entries that it has
+/// got from its leader.
+pub(super) fn has_caught_up(raft: &Raft<'_>) -> bool {
+    let inherited = raft.last_inherited();
+    match raft.leads() {
+        Some(_) => raft.applied() > inherited.index,
+        None => raft.leader().is_some() && inherited.term == raft.term() && raft.applied() >= inherited.index,
+    }
 }

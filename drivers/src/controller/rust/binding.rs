@@ -154,7 +154,7 @@ where
     fn control(&mut self, now: Instant) {
         let Some(control) = self.control.take() else { return };
         self.controller.run_product(now, control);
-        if self.controller.submissions.has_oversized() {
+        if self.controller.submissions.has_oversized {
             report_oversized_command(self);
         }
         if self.controller.failure.is_some() {
@@ -245,6 +245,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
             pins: self.settings.pins,
             pin_states: self.pins,
             lacks_release: self.settings.lacks_release(),
+            has_decided: false,
             failure: Cell::new(None),
         };
         control(&mut cycle);

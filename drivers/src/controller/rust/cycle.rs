@@ -51,6 +51,8 @@ pub struct Cycle<'c, S: TypedState> {
     pub(super) pins: &'c [Pin],
     pub(super) pin_states: &'c mut [PinState],
     pub(super) lacks_release: bool,
+    /// Whether the product has called `submit`.
+    pub(super) has_decided: bool,
     /// Why the product has failed in this cycle. Reading an input can set it.
     pub(super) failure: Cell<Option<Reason>>,
 }
@@ -66,7 +68,7 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// If a pin has gone off because the lease was late, this is `false` in at least one cycle
     /// before the pin can go on again.
     pub fn is_active(&self) -> bool {
-        self.holds_lease && self.failure.get().is_none() && !self.submissions.has_oversized()
+        self.holds_lease && self.failure.get().is_none() && !self.submissions.has_oversized
     }
 
     /// Returns the time of this board's clock.
@@ -241,6 +243,7 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// A command that is [too large](super::Settings) stops the machine, and makes the board
     /// unhealthy until its next reset.
     pub fn submit(&mut self, command: S::Command) -> bool {
+        self.has_decided = true;
         self.submit_by(CommandRoute::Decision, &command)
     }
 
@@ -296,6 +299,23 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// Returns the status of the node, such as its role.
     pub const fn status(&self) -> &Status {
         &self.status
+    }
+
+    /// Returns a hash of the state, the inputs and the timers, and whether the product has called
+    /// `submit`.
+    #[cfg(feature = "testing")]
+    pub(crate) fn wish(&self) -> (u64, bool) {
+        use core::hash::{Hash, Hasher};
+
+        let mut hasher = std::hash::DefaultHasher::new();
+        self.status.applied.hash(&mut hasher);
+        for (row, ((input, _), state)) in self.inputs.iter().zip(self.input_states).enumerate() {
+            let is_read = input.kind != crate::parts::controller::InputKind::Command;
+            is_read.then(|| (self.input_data.row(row, input.size), state.is_missing())).hash(&mut hasher);
+        }
+        #[cfg(feature = "time")]
+        self.timers.iter().for_each(|timer| (self.now >= timer.end()).hash(&mut hasher));
+        (hasher.finish(), self.has_decided)
     }
 
     fn submit_by(&mut self, route: CommandRoute, command: &S::Command) -> bool {

@@ -8,8 +8,8 @@ use crate::parts::controller::{
 };
 use crate::transport::can::{CanFrame, raw_id};
 
-/// The rows of the queue for command frames.
-pub(super) const QUEUE: usize = 32;
+/// The rows of the queue for command frames. At 40 frames a second, they last for over a second.
+pub(super) const QUEUE: usize = 64;
 
 pub(super) struct Listener<'a> {
     /// The command inputs come last, from `first_command` on.

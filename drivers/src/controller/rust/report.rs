@@ -30,8 +30,7 @@ pub struct Report {
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum Reason {
-    /// It does not receive the required input with this identifier, or has lost the bus of this
-    /// command input.
+    /// It does not receive the required input with this identifier.
     MissingInput(u32),
     /// The product called [`Cycle::unfit`](super::Cycle::unfit).
     OwnCheck,
@@ -79,6 +78,8 @@ pub enum Reason {
     Stopping,
     /// It hears a board of another machine, and has not seen its own machine run since its start.
     OtherMachine,
+    /// It has lost the bus of the command input with this identifier.
+    CommandBus(u32),
 }
 
 /// A misconfiguration or fault that does not stop a board. A `u32` is the identifier of a frame.
@@ -180,6 +181,9 @@ impl fmt::Display for Reason {
                  frames are not supported"
             ),
             Self::UnlistedPin(number) => write!(f, "the product uses pin {number}: add it to `with_pins`"),
+            Self::CommandBus(id) => {
+                write!(f, "the board would miss the command frames {id:#x}: check its plug and the cable of that bus")
+            }
             Self::Stopping => f.write_str("the board waits until the stop command is applied"),
             Self::OtherMachine => f.write_str(
                 "boards of two machines are on the bus: unplug those from the other machine, and hold ERASE on each",

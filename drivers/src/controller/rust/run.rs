@@ -208,9 +208,9 @@ impl<'a, S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const 
     }
 
     /// Returns the worst-case failover time: the output gap after the active board fails, if
-    /// nothing else fails, no frame is lost and the standbys are up to date. Most failovers take
-    /// little more than the election timeout. The loss of
-    /// [one of two buses](Settings::with_second_bus) can take longer.
+    /// nothing else fails, no frame is lost and the standbys are up to date. With command inputs, it
+    /// includes one commit of the frames that wait. Most failovers take little more than the
+    /// election timeout. The loss of [one of two buses](Settings::with_second_bus) can take longer.
     pub const fn longest_gap(&self) -> Duration {
         self.shared.checks.settings.longest_gap
     }
@@ -278,7 +278,10 @@ impl<'a, S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const 
             (Some(ErrorCode::FLASH), _) => self.error.or(Some(Reason::Flash)),
             (Some(_), _) => self.error.or(Some(Reason::Restarting)),
             _ if self.node.is_none() => Some(Reason::NoMachineId),
-            (_, Some(BoardReason::Input { id, .. })) => Some(Reason::MissingInput(id)),
+            (_, Some(BoardReason::Input { id, .. })) => {
+                let is_input = self.settings.inputs.iter().any(|input| input.address.id == id);
+                Some(if is_input { Reason::MissingInput(id) } else { Reason::CommandBus(id) })
+            }
             (_, Some(BoardReason::Output { id, .. })) => Some(Reason::BusFault(id)),
             (_, Some(BoardReason::Stopping(_))) => Some(Reason::Stopping),
             (_, Some(BoardReason::OtherMachine)) => Some(Reason::OtherMachine),

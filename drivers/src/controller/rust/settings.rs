@@ -375,7 +375,9 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
         // A witness is not a valid node, so it checks the configuration of board 0.
         let checked = if Some(id) == self.witness_id() { NodeId::default() } else { id };
         Config { id: checked, ..config }.validate()?;
-        Ok((config, timing.node_timing(&config).longest_gap(&config)))
+        let timing = timing.node_timing(&config);
+        let has_frames = self.commands.iter().any(|input| input.as_input().uses_command_fifo());
+        Ok((config, timing.longest_gap(&config) + if has_frames { timing.gate_delay() } else { Duration::ZERO }))
     }
 
     /// Returns whether the firmware uses timestamps, but freezes the command version for a trial.

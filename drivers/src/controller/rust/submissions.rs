@@ -3,7 +3,7 @@
 use core::mem::{Discriminant, discriminant};
 use core::task::Poll;
 
-use quoring_core::{EntryId, Lost, Refused, Response};
+use quoring_core::{EntryId, Lost, Refused, RequestId, Response};
 use quoring_ports::{Clock, Link, PolledStore};
 
 use crate::parts::controller::{ControllerState, EncodedCommand, Turn, is_decision_over};
@@ -24,7 +24,11 @@ pub(super) enum CommandRoute {
 
 /// There is at most one command of each variant, so one that is submitted in each cycle cannot
 /// crowd out a STOP.
-pub(super) struct Submissions<C>([SubmissionSlot<C>; IN_FLIGHT]);
+pub(super) struct Submissions<C> {
+    slots: [SubmissionSlot<C>; IN_FLIGHT],
+    /// Whether a command has been too large.
+    pub(super) has_oversized: bool,
+}
 
 struct SubmissionSlot<C> {
     /// That of its last command.
@@ -51,11 +55,8 @@ pub(super) const fn is_oversized(error: Error) -> bool {
 
 impl<C> Submissions<C> {
     pub(super) fn new() -> Self {
-        Self(core::array::from_fn(|_| SubmissionSlot {
-            variant: None,
-            stage: SubmissionStage::Free,
-            turn: Turn::default(),
-        }))
+        let free = |_| SubmissionSlot { variant: None, stage: SubmissionStage::Free, turn: Turn::default() };
+        Self { slots: core::array::from_fn(free), has_oversized: false }
     }
 
     /// Submits a command if it is its turn. Returns whether it has, and the command is not too
@@ -66,13 +67,20 @@ impl<C> Submissions<C> {
         state: &mut ControllerState,
         (command, route): (&C, CommandRoute),
     ) -> bool {
-        if !(if route == CommandRoute::Decision { state.decides(node.raft()) } else { state.may_request() }) {
+        let mut buffer = EncodedCommand::EMPTY;
+        let encoded = Replica::<S, BYTES>::encode_for(node.raft(), command, &mut buffer.bytes).and_then(|bytes| {
+            node.raft().check_command(bytes, RequestId::SIZE)?;
+            Ok(bytes)
+        });
+        // A standby must not take over with a product that cannot send this command.
+        self.has_oversized |= encoded.is_err_and(is_oversized);
+        let is_allowed = if route == CommandRoute::Decision { state.decides(node.raft()) } else { state.may_request() };
+        if !is_allowed {
             return false;
         }
         let (variant, place) = (Some(discriminant(command)), state.next_place());
         let Some(slot) = self.find_slot(variant, place, state) else { return false };
-        let mut buffer = EncodedCommand::EMPTY;
-        let stage = match Replica::<S, BYTES>::encode_for(node.raft(), command, &mut buffer.bytes) {
+        let stage = match encoded {
             Ok(bytes) if route == CommandRoute::Session => {
                 state.forward(node, bytes, None).map(SubmissionStage::Forwarded).map_err(Error::from)
             }
@@ -97,28 +105,23 @@ impl<C> Submissions<C> {
         let is_own = |slot: &SubmissionSlot<C>| {
             slot.variant == variant && (!matches!(slot.stage, SubmissionStage::Free) || slot.turn.is_kept())
         };
-        let has_own = self.0.iter().any(is_own);
+        let has_own = self.slots.iter().any(is_own);
         let is_free = |slot: &SubmissionSlot<C>| match slot.stage {
             SubmissionStage::Free => is_own(slot) || !has_own,
             SubmissionStage::Ended(_) => is_own(slot),
             _ => false,
         };
-        if let Some(row) = self.0.iter().position(|slot| is_free(slot) && slot.turn.admits(place)) {
-            return self.0.get_mut(row);
+        if let Some(row) = self.slots.iter().position(|slot| is_free(slot) && slot.turn.admits(place)) {
+            return self.slots.get_mut(row);
         }
-        state.note_waiting(self.0.iter().any(is_free));
-        self.0.iter_mut().filter(|slot| is_own(slot) || !has_own).for_each(|slot| slot.turn.refuse(place));
+        state.note_waiting(self.slots.iter().any(is_free));
+        self.slots.iter_mut().filter(|slot| is_own(slot) || !has_own).for_each(|slot| slot.turn.refuse(place));
         None
-    }
-
-    /// Returns whether a command has been too large in this cycle.
-    pub(super) fn has_oversized(&self) -> bool {
-        self.0.iter().any(|slot| matches!(slot.stage, SubmissionStage::Done(Err(error)) if is_oversized(error)))
     }
 
     /// Returns the result of this variant, if it has arrived in this cycle.
     pub(super) fn result(&self, command: &C) -> Option<Result<Response, Error>> {
-        self.0.iter().find_map(|slot| match slot.stage {
+        self.slots.iter().find_map(|slot| match slot.stage {
             SubmissionStage::Ended(result) if slot.variant == Some(discriminant(command)) => Some(result),
             _ => None,
         })
@@ -126,7 +129,7 @@ impl<C> Submissions<C> {
 
     /// Keeps the response to an applied entry, if that is a decision of this board.
     pub(super) fn note_applied(&mut self, entry: EntryId, response: &Response) {
-        for slot in &mut self.0 {
+        for slot in &mut self.slots {
             if matches!(slot.stage, SubmissionStage::Appended(own) if own == entry) {
                 slot.stage = SubmissionStage::Done(Ok(*response));
             }
@@ -139,7 +142,7 @@ impl<C> Submissions<C> {
         node: &mut PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
         state: &mut ControllerState,
     ) {
-        for slot in &mut self.0 {
+        for slot in &mut self.slots {
             slot.turn.begin_cycle();
             slot.stage = match slot.stage {
                 SubmissionStage::Appended(entry) if is_decision_over(node.raft(), entry) => {

@@ -21,6 +21,7 @@ use super::incidents::Incidents;
 use super::ledger::Ledger;
 use super::observer::Observation;
 use super::senders::ProductSenders;
+use super::wishes::Wishes;
 use crate::controller::{Button, FlashTiming, Input, PINS, Report, Settings, SetupError};
 use crate::parts::controller::{BOARDS, MaintenanceFrame};
 use crate::status::Health;
@@ -43,6 +44,7 @@ pub(super) struct Cabinet {
     pub(super) frames: RefCell<FrameHistory>,
     pub(super) ledger: RefCell<Ledger>,
     pub(super) senders: RefCell<ProductSenders>,
+    pub(super) wishes: RefCell<Wishes>,
     pub(super) incidents: RefCell<Incidents>,
     pub(super) observation: RefCell<Option<Observation>>,
     pub(super) field: Rc<FieldState>,
@@ -103,6 +105,7 @@ impl Cabinet {
             frames: RefCell::default(),
             ledger: Ledger::new(boards).into(),
             senders: RefCell::default(),
+            wishes: RefCell::default(),
             incidents: RefCell::default(),
             observation: RefCell::default(),
             field: Rc::default(),

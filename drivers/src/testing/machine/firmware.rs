@@ -17,6 +17,7 @@ use super::chip::Effect;
 use super::peripherals::Peripherals;
 use super::senders::ProductSender;
 use super::state_type::StateType;
+use super::wishes::Wish;
 use super::witness;
 use crate::controller::{
     Controller, Cycle, Handle, LongFrameMemory, Memory, PINS, Reason, Report, SecondBusMemory, Settings, SetupError,
@@ -163,6 +164,9 @@ async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
             }
             control(cycle);
             parts.sender.set(None);
+            let (situation, has_submitted) = cycle.wish();
+            let wish = Wish { time: chip.reached(), is_active: cycle.is_active(), situation, has_submitted };
+            parts.cabinet.wishes.borrow_mut().check(parts.board, wish);
         });
         if chip.is_stopped.get() {
             return parts.catch_up().await;

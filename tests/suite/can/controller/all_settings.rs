@@ -10,6 +10,7 @@ const ALL: Settings<Pump> = derived(2, BUS)
     .with_second_bus(FD_BUS)
     .with_key(KEY)
     .with_witness(MACHINE_ID)
+    .with_commands(&[CommandInput::new(NOTE, 1, |data| Some(Command::Note(data[0].into()))).on_second_bus()])
     .with_inputs(&[INPUT])
     .with_outputs(&[OUTPUT]);
 
@@ -18,7 +19,7 @@ fn a_machine_with_all_settings_rotates_its_key_and_replaces_each_board_with_one_
     let machine = blank_with(ALL, 1, |_| Box::new(|cycle| echo(cycle, INPUT, OUTPUT)));
     machine.set_input(INPUT, &ramp(1), SENSOR_PERIOD);
     machine.commission();
-    machine.send(NOTE, &[1, 0]);
+    machine.send_on_second_bus(NOTE, &[1]);
     machine.run_until(|| machine.output(OUTPUT) == Some(ramp(1)) && machine.state().notes == 1);
 
     let [first, ..] = roles(&machine);

@@ -97,14 +97,14 @@ fn frames_during_a_failover_take_effect_at_most_once_and_in_order() {
 }
 
 #[test]
-fn a_frame_that_finds_no_leader_expires_with_a_warning() {
+fn a_frame_that_finds_no_leader_is_never_applied_late() {
     let (machine, [active, one, other]) = running(3);
     [active, one].into_iter().for_each(|board| machine.cut_power(board));
     machine.run_for(seconds(2));
     send_notes(&machine, 1..=1, seconds(4));
-    assert_eq!(warning(&machine, other), Some(Warning::DroppedCommand(NOTE)));
     machine.restore_power(one);
     machine.run_until_ready();
+    assert_eq!(warning(&machine, other), Some(Warning::DroppedCommand(NOTE)));
     send_notes(&machine, 2..=2, TIMEOUT);
     assert_eq!((machine.state().notes, machine.state().last_note), (1, 2));
 }
@@ -138,7 +138,9 @@ fn a_product_gets_one_result_for_each_command_that_it_submits() {
             let client = &mut *client.borrow_mut();
             client.results.extend(cycle.result(&Command::Note(0)));
             if board == client.board && client.submitted < client.wanted {
-                client.submitted += u16::from(cycle.submit(Command::Note(client.submitted + 1)));
+                let note = Command::Note(client.submitted + 1);
+                client.submitted +=
+                    u16::from(if cycle.is_active() { cycle.submit(note) } else { cycle.submit_local(note) });
             }
         })
     });

@@ -175,18 +175,29 @@ fn a_board_that_loses_the_bus_of_the_commands_hands_over_to_a_board_with_a_penal
 }
 
 #[test]
-fn the_active_board_stays_if_all_boards_lose_the_bus_of_the_commands() {
+fn no_board_drives_while_all_lack_the_bus_of_the_commands() {
     let (machine, _) = running_without_frames_on_first_bus();
-    _ = machine.take_edges(Pin::new(0));
-    // The boards notice the repair in another order each time, and the responses that were stuck on
-    // the bus arrive at another point of a round.
-    for outage in 0..8 {
+    // The boards notice the repair in another order each time.
+    for outage in 0..4 {
         machine.cut_bus(0);
         machine.run_for(Duration(TIMEOUT.times(4).0 + 13_000 * outage));
+        assert_stays(&machine, TIMEOUT.times(2), || machine.active().is_none());
+        assert!((0..3).all(|board| matches!(reason(&machine, board), Some(Reason::CommandBus(_)))), "{machine}");
         machine.restore_bus(0);
-        machine.run_for(TIMEOUT.times(3));
-        assert_eq!(machine.take_edges(Pin::new(0)), []);
+        assert!(machine.run_until(|| machine.is_pin_on()) < TIMEOUT.times(3));
     }
+    assert_eq!(stops(&machine), []);
+}
+
+#[test]
+fn a_board_without_the_bus_of_the_commands_stops_although_all_boards_miss_a_device() {
+    let settings =
+        SETTINGS.with_second_bus(SECOND_BUS).with_inputs(const { &[DRIVE.on_second_bus()] }).with_outputs(&[]);
+    let machine = blank_with(settings, 7, |_| Box::new(|cycle| cycle.drive_pin()));
+    machine.commission();
+    let [active, ..] = roles(&machine);
+    machine.unplug_from(active, 0);
+    assert!(machine.run_until(|| machine.active().is_some_and(|board| board != active)) < TIMEOUT.times(5));
 }
 
 fn running_without_frames_on_first_bus() -> (Machine<Pump>, [usize; 3]) {

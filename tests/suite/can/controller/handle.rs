@@ -93,6 +93,38 @@ fn a_command_fails_in_time_on_a_board_without_a_bus() {
 }
 
 #[test]
+fn a_call_expires_in_time_behind_a_command_whose_fate_is_unknown() {
+    for delay in (0..24).step_by(4) {
+        let machine = commissioned(delay);
+        let [active, ..] = roles(&machine);
+        assert_eq!(submit(&machine, active, 1), Ok(1));
+        machine.run_task(active, async |handle| _ = poll_once(handle.submit(Command::Note(2))));
+        machine.run_for(ms(20 + delay));
+        machine.unplug(active);
+        assert_no_start(&machine, || {
+            let start = machine.now();
+            assert!(machine.run_task(active, async |handle| handle.submit(Command::Switch(true)).await).is_err());
+            assert!(machine.run_task(active, async |handle| handle.hand_over().await).is_err());
+            assert!(machine.now() - start < TIMEOUT.times(10), "{:?}", machine.now() - start);
+            machine.plug(active);
+        });
+        assert_eq!(stops(&machine), [], "the other boards have kept the machine running");
+    }
+}
+
+#[test]
+fn a_stop_without_a_reply_in_an_outage_takes_effect_after_it() {
+    for role in 0..2 {
+        let (machine, boards) = running(11);
+        let others = boards.into_iter().filter(|board| *board != boards[role]);
+        others.clone().for_each(|board| machine.cut_power(board));
+        assert!(machine.run_task(boards[role], async |handle| handle.submit(Command::Switch(false)).await).is_err());
+        assert_no_start(&machine, || others.for_each(|board| machine.restore_power(board)));
+        assert_eq!(stops(&machine), [StopCause::UnansweredCommand]);
+    }
+}
+
+#[test]
 fn a_handover_is_much_shorter_than_a_failover() {
     let (machine, [active, standby, _]) = running(7);
     assert!(machine.run_task(standby, async |handle| handle.hand_over().await).is_err());

@@ -27,7 +27,7 @@ fn a_machine_with_a_key_fails_over_and_is_repaired() {
     let [one, survivor, other] = roles(&machine);
     [one, other].into_iter().for_each(|board| machine.replace(board));
     machine.rescue(survivor);
-    assert!(machine.is_pin_on());
+    switch_on(&machine);
 }
 
 #[test]

@@ -9,7 +9,7 @@ const TWO_BUSES: Settings<Pump> = SETTINGS.with_second_bus(SECOND_BUS);
 const COMMANDS: &[CommandInput<Command>] =
     &[CommandInput::new(SWITCH, 1, |data| Some(Command::Note(data[0].into()))).on_second_bus()];
 
-/// A product without sensors and output frames, which therefore needs neither bus in particular.
+/// A product without sensors and output frames, which needs only the bus of its commands.
 const PIN_ONLY: Settings<Pump> = TWO_BUSES.with_inputs(&[]).with_outputs(&[]).with_commands(COMMANDS);
 
 fn blank_with_pin(settings: Settings<Pump>, seed: u64) -> Machine<Pump> {
@@ -23,7 +23,7 @@ fn pin_failover(machine: &Machine<Pump>, old: usize) -> Duration {
 #[test]
 fn either_bus_can_be_cut_without_a_gap_and_the_other_one_carries_a_failover() {
     for settings in [PIN_ONLY, PIN_ONLY.with_key(KEY)] {
-        let machine = blank_with_pin(settings, 1);
+        let machine = blank_with_pin(settings.with_commands(&[]), 1);
         machine.commission();
         for bus in [0, 1] {
             machine.run_for(seconds(2));
@@ -43,7 +43,7 @@ fn either_bus_can_be_cut_without_a_gap_and_the_other_one_carries_a_failover() {
 #[test]
 fn a_bus_can_fail_together_with_the_active_board() {
     for bus in [0, 1] {
-        let machine = blank_with_pin(PIN_ONLY, 2);
+        let machine = blank_with_pin(PIN_ONLY.with_commands(&[]), 2);
         machine.commission();
         let [active, ..] = roles(&machine);
         machine.cut_bus(bus);

@@ -90,9 +90,10 @@ fn a_rescue_keeps_the_state_and_the_machine_fails_over_again() {
     (0..3).filter(|board| *board != survivor).for_each(|spare| machine.press(spare, Button::Begin));
     assert_stays(&machine, seconds(5), || machine.active().is_none());
 
+    let before = machine.state();
     machine.rescue(survivor);
-    assert!(machine.is_pin_on());
-    let [active, ..] = roles(&machine);
+    assert_eq!((machine.state(), stops(&machine)), (Pump { is_on: false, ..before }, vec![StopCause::Rescue]));
+    let [active, ..] = switch_on(&machine);
     machine.cut_power(active);
     failover(&machine, active);
 }
@@ -137,6 +138,8 @@ fn press_with_cut(machine: &Machine<Pump>, board: usize, button: Button, skip: u
 #[test]
 fn a_power_cut_in_a_rescue_loses_nothing() {
     let (machine, _) = running(8);
+    machine.send(NOTE, &[1, 0]);
+    machine.run_for(TIMEOUT);
     let mut cuts = 0;
     for skip in [0, 2, 5, 9, 14] {
         let [one, survivor, other] = roles(&machine);
@@ -147,7 +150,8 @@ fn a_power_cut_in_a_rescue_loses_nothing() {
         machine.run_for(seconds(3));
         machine.press(survivor, Button::Begin);
         machine.run_until_ready();
-        assert!(machine.is_pin_on(), "after {skip} words");
+        assert!(machine.state().notes == 1 && !machine.state().is_on, "after {skip} words");
+        switch_on(&machine);
     }
     assert!(cuts >= 3, "{cuts}");
 }

@@ -43,7 +43,7 @@ impl Loaded {
         let (start, before) = (self.machine.now(), self.machine.pin_time());
         for _ in 0..commands {
             self.send_note();
-            self.machine.run_for(Duration(self.random.below(100_000) as u64));
+            self.machine.run_for(ms(25) + Duration(self.random.below(50_000) as u64));
         }
         assert_eq!(self.machine.pin_time().0 - before.0, (self.machine.now() - start).0, "{}", self.machine);
     }
@@ -194,7 +194,12 @@ fn a_failover_ends_within_the_longest_gap_wherever_it_meets_the_erases() {
 /// A board erases no page in advance right after a restart, so its vote may have to wait for one.
 #[test]
 fn a_failover_waits_for_no_snapshot_and_ends_within_the_longest_gap_after_restarts() {
-    let settings = shortest(3, FAST_BUS).with_config(|config| config.snapshot_after = 1);
+    // The gate would wait for a note, and a snapshot may begin meanwhile.
+    const COMMANDS: &[CommandInput<Command>] = &[
+        CommandInput::new(SWITCH, 1, |_| Some(Command::Switch(true))),
+        CommandInput::new(NOTE, 2, |_| Some(Command::Note(0))).may_be_lost(),
+    ];
+    let settings = shortest(3, FAST_BUS).with_commands(COMMANDS).with_config(|config| config.snapshot_after = 1);
     let mut loaded = Loaded::new(settings, FlashTiming::STM32G4.in_separate_bank());
     let mut elections_with_erase = 0;
     for round in 0..1000 {
@@ -230,7 +235,9 @@ fn a_failover_waits_for_no_snapshot_and_ends_within_the_longest_gap_after_restar
 #[test]
 fn the_longest_gap_allows_for_fewer_erases_in_a_separate_bank() {
     let gap = |boards, flash| {
-        blank(shortest(boards, FAST_BUS).with_election_timeout(ms(200)), 0).with_flash(flash).longest_gap()
+        blank(shortest(boards, FAST_BUS).with_commands(&[]).with_election_timeout(ms(200)), 0)
+            .with_flash(flash)
+            .longest_gap()
     };
     let erases = |boards, flash: FlashTiming| {
         (gap(boards, flash).0 - gap(boards, FlashTiming { erase: Duration::ZERO, ..flash }).0) / flash.erase.0
@@ -258,7 +265,8 @@ fn a_command_frame_outlasts_a_failover_that_takes_several_short_timeouts() {
 #[test]
 fn retransmissions_after_erases_do_not_delay_the_lease_renewal() {
     let plain = derived(3, BUS).with_release(ms(80));
-    for settings in [plain, plain.with_election_timeout(TIMEOUT), plain.with_key(KEY)] {
+    // With the long timeout, the retransmissions are too slow for this rate.
+    for settings in [plain, plain.with_election_timeout(TIMEOUT).without_stop_command(), plain.with_key(KEY)] {
         // With the key, seed 10 queues a follower's confirmation behind responses in full.
         for seed in (0..20).filter(|seed| short_or_full([0, 1, 10].contains(seed), true)) {
             let (machine, _) = running_with(settings, seed);

@@ -65,7 +65,7 @@ fn a_machine_refuses_a_command_type_that_can_exceed_its_settings() {
 fn heat(cycle: &mut Cycle<'_, Heater<Unbounded>>, has_tried: &mut bool, limit: usize) {
     let size = if cycle.is_missing(TRIP_SIZE) { 0 } else { usize::from(cycle.data(TRIP_SIZE)[0]) };
     if size > 0 && !std::mem::replace(has_tried, true) {
-        assert_eq!(cycle.submit(vec![0; size - 1]), size <= limit);
+        assert_eq!(cycle.submit(vec![0; size - 1]), size <= limit && cycle.is_active());
     }
     if !cycle.state().has_tripped {
         cycle.drive_pin();

@@ -1,5 +1,5 @@
-//! Explicit schedules for the search's only expected failure: a majority of used boards continues
-//! as a second cluster. Each has a twin in which the guide's rule prevents that.
+//! Explicit schedules for the search's only expected failure: a majority of boards from before a
+//! rescue continues as a second cluster. Each has a twin that follows the guide's rule.
 
 use quoring::controller::Button;
 use quoring_kit::ms;
@@ -43,8 +43,8 @@ fn outcome(schedule: [fn(&mut Bench); 2]) -> Outcome {
 }
 
 #[test]
-fn two_boards_of_another_machine_continue_as_a_second_cluster_unless_erased() {
-    assert_eq!(outcome([shelve_foreign_boards, connect_used_boards]), Outcome::UsedMajority);
+fn two_boards_of_another_machine_do_not_drive() {
+    assert_eq!(outcome([shelve_foreign_boards, connect_used_boards]), Outcome::Restored);
     assert_eq!(outcome([shelve_foreign_boards, connect_erased_boards]), Outcome::Restored);
 }
 

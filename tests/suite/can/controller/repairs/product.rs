@@ -114,10 +114,10 @@ pub(super) fn control(board: usize, lineages: Rc<RefCell<Lineages>>) -> impl FnM
         cycle.drive_pin();
         cycle.set(DRIVE, &[1]);
         if let Some((Ok(()), submission)) = cycle.result(&0).zip(submission.as_ref()) {
-            lineages.acknowledge(submission, cycle.state());
+            lineages.acknowledge(board, submission, cycle.state());
         }
         let number = lineages.submitted;
-        if cycle.now() >= due && number < MOST_COMMANDS && cycle.submit(number) {
+        if cycle.now() >= due && number < MOST_COMMANDS && cycle.submit_local(number) {
             submission = Some(Submission { number, lineage: lineages.present, earlier: lineages.acknowledged });
             lineages.submitted += 1;
             due = cycle.now() + COMMAND_PERIOD;

@@ -40,7 +40,11 @@ impl Lineages {
     }
 
     /// The state in which a command succeeds contains all that were acknowledged before it.
-    pub(super) fn acknowledge(&mut self, submission: &Submission, state: &Commands) {
+    pub(super) fn acknowledge(&mut self, board: usize, submission: &Submission, state: &Commands) {
+        // Used boards apply commands to their own log, even while they do not drive.
+        if self.has_had_used_majority && self.slots[board].log.lineage != self.present {
+            return;
+        }
         let is_kept = submission.lineage != self.present || state.contains_all(&submission.earlier);
         assert!(is_kept, "an acknowledged command is lost");
         self.acknowledged.insert(submission.number);

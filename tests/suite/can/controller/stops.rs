@@ -1,0 +1,164 @@
+//! A command frame takes effect, or the stop command does.
+
+use quoring::parts::controller::{BoardReason, MaintenanceFrame};
+
+use super::*;
+
+const FAST: Settings<Pump> = derived(3, BUS);
+
+fn cut_all_but(machine: &Machine<Pump>, survivor: usize) {
+    (0..3).filter(|board| *board != survivor).for_each(|board| machine.cut_power(board));
+}
+
+fn restore_all(machine: &Machine<Pump>) {
+    (0..3).filter(|board| !machine.has_power(*board)).for_each(|board| machine.restore_power(board));
+}
+
+#[test]
+fn a_stop_in_an_outage_is_obeyed_whichever_board_has_heard_it() {
+    for (seed, wait) in [50, 400, 5000].into_iter().enumerate() {
+        for role in 0..3 {
+            let (machine, boards) = running_with(FAST, seed as u64);
+            cut_all_but(&machine, boards[role]);
+            machine.run_for(seconds(2));
+            machine.send(SWITCH, &[0]);
+            machine.run_for(ms(wait));
+            assert_no_start(&machine, || restore_all(&machine));
+            assert!(wait < 5000 || stops(&machine) == [StopCause::LostFrame], "{machine}");
+            switch_on(&machine);
+        }
+    }
+}
+
+#[test]
+fn the_bus_and_the_report_name_the_cause_of_a_stop() {
+    let (machine, [survivor, ..]) = running_with(FAST, 1);
+    cut_all_but(&machine, survivor);
+    machine.run_for(seconds(2));
+    machine.send(SWITCH, &[0]);
+    machine.run_for(seconds(3));
+    assert_no_start(&machine, || restore_all(&machine));
+    let id = HEALTH + 8 + survivor as u32;
+    let frame = MaintenanceFrame::decode(HEALTH, id, &machine.last_frame(id).unwrap());
+    assert!(
+        matches!(frame, Some(MaintenanceFrame::Reason(_, BoardReason::Stopping(StopCause::LostFrame)))),
+        "{frame:?}"
+    );
+    assert!(machine.report(survivor).unwrap().to_string().contains("stopped the machine because a command frame"));
+}
+
+#[test]
+fn a_start_from_before_an_outage_does_not_outlive_a_later_stop() {
+    let machine = blank(FAST, 2);
+    machine.commission();
+    let [active, ..] = roles(&machine);
+    assert_no_start(&machine, || {
+        cut_all_but(&machine, active);
+        machine.send(SWITCH, &[1]);
+        machine.run_for(seconds(2));
+        machine.send(SWITCH, &[0]);
+        machine.run_for(seconds(10));
+        restore_all(&machine);
+    });
+}
+
+#[test]
+fn a_stop_that_the_leader_has_missed_takes_effect_soon_after_its_expiry() {
+    let (machine, [active, ..]) = running(3);
+    machine.unplug(active);
+    machine.send(SWITCH, &[0]);
+    machine.run_for(ms(20));
+    machine.plug(active);
+    assert!(machine.run_until(|| !machine.is_pin_on()) < machine.longest_gap() + TIMEOUT.times(2));
+    assert!(machine.active() == Some(active) && !machine.state().is_on);
+}
+
+#[test]
+fn a_frame_that_may_be_lost_causes_no_stop() {
+    const COMMANDS: &[CommandInput<Command>] = &[
+        CommandInput::new(SWITCH, 1, |data| Some(Command::Switch(data[0] == 1))),
+        CommandInput::new(NOTE, 1, |data| Some(Command::Note(data[0].into()))).may_be_lost().within(ms(100)),
+    ];
+    let (machine, [survivor, ..]) = running_with(FAST.with_commands(COMMANDS), 4);
+    cut_all_but(&machine, survivor);
+    for note in 1..100 {
+        machine.send(NOTE, &[note]);
+        machine.run_for(ms(30));
+    }
+    restore_all(&machine);
+    machine.run_until(|| machine.is_pin_on());
+    assert_stays(&machine, seconds(3), || machine.is_pin_on());
+}
+
+#[test]
+fn an_expiry_below_the_longest_gap_is_refused() {
+    const COMMANDS: &[CommandInput<Command>] = &[CommandInput::new(SWITCH, 0, |_| Some(Command::Stop)).within(ms(100))];
+    assert_found(&["0x210", "`within`", "`may_be_lost`"], || blank(FAST.with_commands(COMMANDS), 5).commission());
+}
+
+/// Two keypads repeat their frames, with an alive counter.
+#[test]
+fn idle_keypads_neither_push_out_a_stop_nor_cause_one() {
+    const COMMANDS: &[CommandInput<Command>] = &[
+        CommandInput::new(SWITCH, 1, |data| Some(Command::Switch(data[0] == 1))),
+        CommandInput::new(NOTE, 1, |_| Some(Command::Note(0))),
+        CommandInput::new(DOSE, 1, |_| Some(Command::Dose(0))),
+    ];
+    let settings = FAST.with_commands(COMMANDS).with_repeat_filter(|_, command| !matches!(command, Command::Switch(_)));
+    let (machine, _) = running_with(settings, 6);
+    let idle = |count: u8| {
+        for alive in 0..count {
+            machine.send([NOTE, DOSE][usize::from(alive % 2)], &[0, alive]);
+            machine.run_for(ms(25));
+        }
+    };
+    for delay in 0..4 {
+        let [active, ..] = switch_on(&machine);
+        machine.cut_power(active);
+        assert_no_start(&machine, || {
+            idle(delay);
+            machine.send(SWITCH, &[0]);
+            idle(100);
+        });
+        machine.restore_power(active);
+    }
+    let [survivor, ..] = switch_on(&machine);
+    cut_all_but(&machine, survivor);
+    idle(250);
+    restore_all(&machine);
+    idle(250);
+    assert!(machine.is_pin_on() && stops(&machine).is_empty(), "{machine}");
+}
+
+#[test]
+fn more_frames_than_the_ledger_holds_stop_the_machine() {
+    let (machine, [active, ..]) = running(7);
+    machine.cut_power(active);
+    assert_no_start(&machine, || {
+        machine.send(SWITCH, &[0]);
+        for note in 1..=100 {
+            machine.run_for(ms(5));
+            machine.send(NOTE, &[note, 0]);
+        }
+    });
+    assert_eq!(stops(&machine), [StopCause::LostFrame; 2]);
+}
+
+#[test]
+fn a_rescue_stops_the_machine_even_if_the_survivor_restarts_meanwhile() {
+    for delay in [0, 100, 250, 400, 5000] {
+        let (machine, [active, survivor, other]) = running_with(FAST, 8);
+        [active, other].into_iter().for_each(|board| machine.replace(board));
+        machine.run_for(seconds(15));
+        assert_no_start(&machine, || {
+            machine.hold(survivor, Button::Begin);
+            machine.run_for(ms(delay));
+            restart(&machine, survivor);
+            machine.run_until_ready();
+        });
+        switch_on(&machine);
+        restart(&machine, survivor);
+        machine.run_until_ready();
+        assert!(machine.is_pin_on(), "{machine}");
+    }
+}
