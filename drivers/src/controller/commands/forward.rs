@@ -103,6 +103,11 @@ impl CommandLedger<'_> {
             if awaits_state || must_yield && node.raft().last().since(node.raft().applied()) >= FRAMES_AHEAD {
                 break;
             }
+            // Behind a frame that waits for its loss, a repeat has not yet met the filter.
+            if self.decoder.is_repeat(&self.queue.frame(position)) {
+                self.queue.remove(position);
+                continue;
+            }
             match self.encode(node.raft(), &self.queue.frame(position), &mut command) {
                 Ok(()) if node.try_propose_in_term(term, command.as_bytes()).is_ok() => {
                     self.queue.update(position, &|frame| frame.appended += 1);

@@ -13,7 +13,7 @@ fn a_successor_gives_no_pulse_after_a_stop_in_the_failover() {
         machine.commission();
         for round in 0..8 {
             let [active, ..] = switch_on(&machine);
-            machine.run_for(ms(7 * u64::from(round)));
+            machine.run_for(ms(7 * round));
             machine.cut_power(active);
             assert_no_start(&machine, || {
                 for _ in 0..round % 4 {

@@ -131,6 +131,19 @@ fn idle_keypads_neither_push_out_a_stop_nor_cause_one() {
 }
 
 #[test]
+fn a_repeat_is_not_applied_behind_a_lost_frame() {
+    let settings = FAST.with_repeat_filter(|_, command| matches!(command, Command::Note(_)));
+    let (machine, [survivor, ..]) = running_with(settings, 9);
+    cut_all_but(&machine, survivor);
+    machine.run_for(seconds(2));
+    machine.send(SWITCH, &[0]);
+    machine.run_for(seconds(3));
+    machine.set_input(Input::optional(NOTE, 2, TIMEOUT), &[1, 0], ms(25));
+    assert_no_start(&machine, || restore_all(&machine));
+    assert_eq!(machine.state().notes, 0);
+}
+
+#[test]
 fn more_frames_than_the_ledger_holds_stop_the_machine() {
     let (machine, [active, ..]) = running(7);
     machine.cut_power(active);
