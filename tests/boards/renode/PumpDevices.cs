@@ -22,6 +22,9 @@ namespace Antmicro.Renode.Peripherals.CAN
         public int Starts { get; private set; }
         public int Frames { get; private set; }
 
+        // How many of those frames have run a pump.
+        public int RunFrames { get; private set; }
+
         // The longest time between two of those frames, in milliseconds, up to now.
         public int LongestGap
         {
@@ -33,6 +36,9 @@ namespace Antmicro.Renode.Peripherals.CAN
 
         // The key that waits for its answer; 0 for none.
         public int Key { get; set; }
+
+        // A key that the panel sends only once, whatever the answer; 0 when it is sent.
+        public int SingleKey { get; set; }
 
         // A byte of the last health frame of a board.
         public int Health(int board, int at) => health[board][at];
@@ -53,6 +59,7 @@ namespace Antmicro.Renode.Peripherals.CAN
             if(pumps != 0 && Running == 0) Starts++;
             Running = pumps;
             Frames++;
+            if(pumps != 0) RunFrames++;
             longestGap = LongestGap;
             lastFrame = Now;
         }
@@ -71,6 +78,8 @@ namespace Antmicro.Renode.Peripherals.CAN
         // A press can be lost, so it is repeated if the status has not counted it in time.
         private void Press()
         {
+            if(SingleKey != 0) FrameSent(new CANMessageFrame(0x302, new byte[] { (byte)SingleKey }));
+            SingleKey = 0;
             if(status == null || Key == 0) return;
             if(presses != null && status[0] != presses)
             {

@@ -39,6 +39,9 @@ G0B1_FAILOVER, H743_FAILOVER = 3, 12
 # The longest lease of a G0B1, and the timeout of the watchdog in main.rs.
 LEASE, WATCHDOG = 0.6, 1
 
+# The tool sends within this time. A failover takes longer than that and `GAP` together.
+TOOL_CYCLE, GAP = 0.05, 0.08
+
 # The longest dose, which outlasts each test.
 DOSE = 255
 
@@ -172,6 +175,28 @@ def the_dose_goes_on_when_the_active_board_loses_power(doser: Doser) -> None:
     assert doser.active() is not old
     old.switch_on()
     doser.monitor.run(doser.failover)
+
+
+def one_stop_during_a_failover_is_obeyed(doser: Doser) -> None:
+    """Sends it early and late in the output gap."""
+    for delay in (0, GAP):
+        doser.dose(DOSE)
+        old = doser.active()
+        old.switch_off()
+        doser.monitor.run(0.001)
+        run_frames, frames = doser.devices("RunFrames"), doser.devices("Frames")
+        drops = [board.ask("time Drops") for board in doser.boards]
+        doser.monitor.run(delay + 0.001)
+        doser.devices("Dose 0")
+        doser.monitor.run(TOOL_CYCLE)
+        assert doser.devices("Frames") == frames, "the failover has ended before the STOP"
+        doser.monitor.run(doser.failover)
+        assert doser.devices("Frames") != frames, "no board has taken over"
+        old.switch_on()
+        doser.monitor.run(doser.failover)
+        assert doser.devices("RunFrames") == run_frames and doser.is_off()
+        assert [board.ask("time Drops") for board in doser.boards] == drops, "a pin was on"
+    doser.dose(DOSE)
 
 
 def a_hang_ends_the_pin_and_the_frames_and_then_the_watchdog_resets(doser: Doser) -> None:
@@ -391,6 +416,7 @@ def run_alike(g0b1: Path) -> None:
         doser.run(
             a_new_machine_waits_for_commissioning_and_then_doses,
             the_dose_goes_on_when_the_active_board_loses_power,
+            one_stop_during_a_failover_is_obeyed,
             a_hang_ends_the_pin_and_the_frames_and_then_the_watchdog_resets,
             a_hard_fault_resets_at_once,
             nobody_doses_without_the_sensor,

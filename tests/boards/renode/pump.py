@@ -45,6 +45,9 @@ E_CRC = -72
 # As in pump.c. A gap of two cycles means that a frame for the drive is missing.
 DRIVE_CYCLE_MS = 50
 
+# The panel sends a key within this time.
+PANEL_CYCLE = 0.11
+
 # The bytes of a health frame, and the cause for each bus.
 CAUSE, CONCERNED_NODES = 3, 4
 LINK_CAUSES = (17, 18)
@@ -132,6 +135,25 @@ def a_loose_plug_does_not_start_the_stopped_pump(pump: Pump) -> None:
     pump.g0b1.plug(FIRST_BUS, is_in=True)
     pump.monitor.run(1)
     assert pump.is_driven() and (pump.read("Running"), pump.read("Starts")) == (0, 1)
+
+
+def one_stop_during_a_failover_is_obeyed(pump: Pump) -> None:
+    """Sends it early and late in the output gap."""
+    for delay in (0.001, 0.6):
+        pump.press(START)
+        old = pump.boards[pump.read("Leader")]
+        assert pump.read("Running") != 0
+        old.switch_off()
+        pump.monitor.run(delay)
+        frames, run_frames = pump.read("Frames"), pump.read("RunFrames")
+        pump.g0b1.ask(f"devices SingleKey {STOP}")
+        pump.monitor.run(PANEL_CYCLE)
+        assert (pump.read("SingleKey"), pump.read("Frames")) == (0, frames), "the STOP has missed the gap"
+        pump.monitor.run(FAILOVER)
+        assert pump.is_driven()
+        old.switch_on()
+        pump.monitor.run(FAILOVER)
+        assert pump.read("RunFrames") == run_frames
 
 
 def the_watchdog_restarts_a_board_that_has_crashed(pump: Pump) -> None:
@@ -233,6 +255,7 @@ def main() -> None:
     with_one_bus = [
         a_new_machine_waits_for_a_person_and_then_pumps,
         a_loose_plug_does_not_start_the_stopped_pump,
+        one_stop_during_a_failover_is_obeyed,
         the_watchdog_restarts_a_board_that_has_crashed,
         the_two_small_chips_go_on_by_themselves,
         only_a_board_that_is_alone_is_erased_and_it_then_joins_as_a_spare,
