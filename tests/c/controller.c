@@ -28,7 +28,7 @@ static struct test {
     quoring_command_t places[PLACES];
     void (*control)(void);
     quoring_input_t seen; /* `input` in the last call of `control` */
-    unsigned calls, active_calls, endings[PLACES], submissions;
+    unsigned calls, active_calls, endings[PLACES], submissions, turns[3];
     uint64_t wanted_pin_us;
 
     sent_t sent[2][0x800];
@@ -597,13 +597,14 @@ static bool submit_in(int place)
     return is_submitted;
 }
 
-static void a_command_expires_until_the_leader_has_had_its_input(void)
+static bool submit_local_in(int place) { return quoring_controller_submit_local(&test.places[place], "+", 1); }
+
+static void a_leader_decides_only_once_it_has_had_its_input(void)
 {
     start_with_input((quoring_input_t){.id = INPUT_ID, .size = 1, .timeout_us = 300 * MS});
-    CHECK(submit_in(0));
-    cycle();
-    CHECK(test.endings[0] == 1 && test.places[0].result == QUORING_E_EXPIRED);
+    CHECK(!submit_in(0) && submit_local_in(0));
     hear_input_for(SECOND);
+    CHECK(test.endings[0] == 1 && test.places[0].result == QUORING_OK);
     cycles(SECOND);
     CHECK(quoring_controller_reason().kind == QUORING_REASON_INPUT && submit_in(0));
     cycles(SECOND);
@@ -691,17 +692,31 @@ static void a_product_may_clear_has_ended(void)
     CHECK(test.endings[0] == 100 && board->state.applied == 100 && !qctl.binding.tables.commands);
 }
 
+static void submit_three_in_one_place(void)
+{
+    for (int command = 0; command < 3; command++) test.turns[command] += submit_in(0);
+}
+
+static void commands_that_share_a_place_take_turns(void)
+{
+    new_board(1);
+    start();
+    test.control = submit_three_in_one_place;
+    while (test.submissions < 30) cycle();
+    CHECK(test.turns[0] == 10 && test.turns[1] == 10 && test.turns[2] == 10);
+}
+
 static void more_places_than_requests_are_told_so(void)
 {
     new_board(1);
     start();
-    for (int place = 0; place < PLACES; place++) CHECK(submit_in(place));
+    for (int place = 0; place < PLACES; place++) CHECK(submit_local_in(place));
     cycles(SECOND);
     for (int place = 0; place < PLACES; place++) {
         CHECK(test.endings[place] == 1);
         EXPECT(test.places[place].result, place < 4 ? QUORING_OK : QUORING_E_FULL);
     }
-    CHECK(submit_in(PLACES - 1));
+    CHECK(submit_local_in(PLACES - 1));
     cycles(SECOND);
     CHECK(test.places[PLACES - 1].result == QUORING_OK && board->state.applied == 5);
 }
@@ -711,7 +726,7 @@ static void a_command_without_a_leader_expires(void)
     new_board(3);
     start();
     test.places[0].within_us = 3 * SECOND;
-    CHECK(submit_in(0));
+    CHECK(!submit_in(0) && submit_local_in(0));
     cycles(2 * SECOND);
     CHECK(test.endings[0] == 0);
     cycles(2 * SECOND);
@@ -783,6 +798,7 @@ static void wrong_settings_are_named(void)
     REFUSES(memset(&qctl, 0, sizeof qctl), QUORING_E_ARGUMENT, "call quoring_add_service()");
     REFUSES(qctl.binding.tables.omits_stop = false, QUORING_E_ARGUMENT, "call quoring_add_stop_command()");
     REFUSES(quoring_add_stop_command(memory, quoring_command_limit(&board->config) + 1), QUORING_E_TOO_LARGE, "the stop command is above");
+    REFUSES((add_keys(1, 0), test.keys[1].within_us = 3 * SECOND - 1), QUORING_E_TIMEOUTS, "a failover would lose the frames 0x181");
     REFUSES(parts.release_us = 0, QUORING_E_TIMEOUTS, "each pin needs `release_us`");
     REFUSES(add_pin_without_release(), QUORING_E_TIMEOUTS, "QUORING_INSTANT_RELEASE");
     REFUSES(board->config.election_timeout_us = 0, QUORING_E_TIMEOUTS, "set `election_timeout_us`");
@@ -859,11 +875,11 @@ static void the_port_gets_one_filter_for_all_pages_of_a_command_input(uint32_t i
     CHECK(test.filters == 1 && test.filter_mask == (id_mask ? id_mask : is_set_up_before ? 0 : 0x7FF));
 }
 
-static void a_command_input_that_may_be_lost_gets_no_filter(void)
+static void a_command_input_that_may_be_lost_gets_no_filter_and_any_expiry(void)
 {
     new_board(1);
     for (uint8_t key = 0; key < 2; key++) {
-        test.keys[key] = (quoring_command_input_t){.id = INPUT_ID + key, .size = 1, .may_be_lost = key};
+        test.keys[key] = (quoring_command_input_t){.id = INPUT_ID + key, .size = 1, .within_us = key * MS, .may_be_lost = key};
         quoring_add_command_input(&test.keys[key]);
     }
     quoring_add_stop_command(memory, quoring_command_limit(&board->config));
@@ -1266,16 +1282,17 @@ int main(void)
     a_board_is_fit_while_it_has_no_reason();
     a_command_ends_once();
     a_command_that_is_too_large_switches_the_outputs_off_until_a_reset();
-    a_command_expires_until_the_leader_has_had_its_input();
+    a_leader_decides_only_once_it_has_had_its_input();
     a_lasting_high_command_rate_is_a_warning();
     a_place_takes_the_next_command_in_the_cycle_of_the_last_result();
     a_product_may_clear_has_ended();
+    commands_that_share_a_place_take_turns();
     more_places_than_requests_are_told_so();
     a_command_without_a_leader_expires();
     wrong_settings_are_named();
     the_timeouts_are_derived_unless_they_are_set();
     for (int way = 0; way < 4; way++) the_port_gets_one_filter_for_all_pages_of_a_command_input(way / 2 ? 0x7F0 : 0, way % 2);
-    a_command_input_that_may_be_lost_gets_no_filter();
+    a_command_input_that_may_be_lost_gets_no_filter_and_any_expiry();
     a_frame_of_the_product_must_not_have_a_reserved_identifier();
     outputs_must_not_exceed_the_bus_load(10, 10);
     outputs_must_not_exceed_the_bus_load(50, 50);

@@ -30,7 +30,7 @@ static struct {
     quoring_input_t status, gauge;
     quoring_output_t speed;
     quoring_command_t counting;
-    uint64_t next_command_us;
+    uint64_t next_command_us, last_cycle_us, erased_us;
 } ram;
 
 static size_t apply(void *context, const void *command, size_t size, uint8_t *response)
@@ -64,6 +64,8 @@ static void control(uint64_t now_us)
 {
     static const uint8_t command[32];
     product.drive(now_us);
+    if (product.erase_us && now_us - ram.last_cycle_us >= product.erase_us) ram.erased_us += now_us - ram.last_cycle_us;
+    ram.last_cycle_us = now_us;
     quoring_rig_spend(product.control_us);
     alarms += ram.status.is_missing;
     if (!quoring_controller_drives() || now_us < ram.next_command_us) return;
@@ -255,9 +257,14 @@ static void an_erase_longer_than_the_timeout_of_an_input_costs_no_gap(uint64_t s
     start(tested, seed);
     alarms = 0;
     CHECK(off_within(40 * SECOND) == 0 && alarms == 0);
+    uint8_t active = quoring_rig_holder(rig);
+    quoring_rig_node(rig, active);
+    ram.erased_us = 0;
     power(DRIVE, false);
-    advance(tested.input_timeout_us + tested.erase_us + QUORING_CYCLE_US);
-    CHECK(quoring_rig_driver(rig) == QUORING_NO_NODE);
+    uint64_t on_us = tested.timeout_us - off_within(tested.timeout_us);
+    quoring_rig_node(rig, active);
+    CHECK(quoring_rig_driver(rig) == QUORING_NO_NODE && on_us <= tested.input_timeout_us + ram.erased_us + QUORING_CYCLE_US);
+    CHECK(on_us <= tested.input_timeout_us + 2 * tested.erase_us + QUORING_CYCLE_US); /* a snapshot erases two pages */
 }
 
 static void a_drive_that_only_answers_runs_again_and_never_silences_the_horn(uint64_t seed)

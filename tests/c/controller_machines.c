@@ -115,7 +115,7 @@ static void control(uint64_t now_us)
 {
     (void)now_us;
     quoring_command_t *place = product.mistake == UNNAMED_COMMAND ? &unnamed_command : &ram.setting;
-    if (quoring_controller_drives() && ram.speed != wanted_speed) quoring_controller_submit(place, &wanted_speed, sizeof wanted_speed);
+    if (ram.speed != wanted_speed) quoring_controller_submit(place, &wanted_speed, sizeof wanted_speed);
     for (uint8_t bus = 0; bus < BUSES; bus++) ram.orders[bus].data[0] = (uint8_t)(ram.speed * (bus + 1));
     if (product.has_pin && ram.speed) quoring_controller_drive_pin(UINT64_MAX);
 }

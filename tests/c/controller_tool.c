@@ -135,7 +135,7 @@ static void the_newest_frames_outlast_a_long_wait(void)
     power(active, false);
     tool.wanted = 3 * QUORING_QUEUED_FRAMES;
     advance(2 * SECOND);
-    CHECK(count_on((active + 1) % NODES) == QUORING_QUEUED_FRAMES * 3 / 4 && ram.state.last == tool.sent);
+    CHECK(count_on((active + 1) % NODES) == QUORING_QUEUED_FRAMES * 7 / 8 && ram.state.last == tool.sent);
 }
 
 static void a_frame_without_a_leader_expires_and_is_reported(uint32_t frames)
@@ -145,11 +145,11 @@ static void a_frame_without_a_leader_expires_and_is_reported(uint32_t frames)
     power(1, false);
     advance(2 * SECOND);
     tool.wanted = frames;
-    advance(SECOND);
-    CHECK(warning_on(2) == (frames > QUORING_QUEUED_FRAMES ? QUORING_WARNING_DROPPED_COMMAND : 0));
-    advance(SECOND);
-    CHECK(warning_on(2) == QUORING_WARNING_DROPPED_COMMAND);
+    advance(3 * SECOND);
     power(0, true);
+    /* Only a leader can show that the frame has not taken effect. */
+    advance(3 * SECOND);
+    CHECK(warning_on(2) == QUORING_WARNING_DROPPED_COMMAND);
     advance(11 * SECOND);
     CHECK(count_on(2) == 0 && !warning_on(2));
 }

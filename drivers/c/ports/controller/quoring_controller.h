@@ -327,9 +327,9 @@ typedef struct quoring_command {
  * A command above quoring_command_limit() is not submitted. It stops the machine, and makes the
  * board unhealthy until its next reset.
  *
- * While a board misses a required input, its commands expire at once, because its data is stale.
- * Only a leader that has lost the input since its election can still record the fault. To record it
- * on any board, call quoring_submit_within(). */
+ * While a board misses a required input, this returns false, because its data is stale. Only a
+ * leader that has lost the input since its election can still record the fault. To record it on any
+ * board, call quoring_controller_submit_local(). */
 bool quoring_controller_submit(quoring_command_t *command, const void *bytes, size_t size);
 
 /* Submits a command that only this board knows of, such as that of its own STOP button or its own
