@@ -36,12 +36,16 @@ static size_t apply(void *context, const void *command, size_t size, uint8_t *re
     return sizeof sum;
 }
 
+#if QUORING_VERSION < 200
+#define quoring_controller_submit_local quoring_controller_submit
+#endif
+
 static void control(uint64_t now_us)
 {
     const uint8_t number = (uint8_t)wanted;
     uint32_t response;
     (void)now_us;
-    if (number != 0 && quoring_controller_submit(&adding, &number, sizeof number)) wanted = 0;
+    if (number != 0 && quoring_controller_submit_local(&adding, &number, sizeof number)) wanted = 0;
     memcpy(&response, adding.response, sizeof response);
     if (adding.has_ended) printf("sum %" PRId64 "\n", adding.result == QUORING_OK ? (int64_t)response : adding.result);
     if (is_unfit) quoring_controller_unfit();

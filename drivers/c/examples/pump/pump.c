@@ -89,7 +89,7 @@ static void send_status(uint64_t now_us)
 void pump_control(uint64_t now_us)
 {
     uint8_t level = pump.level.data[0];
-    if (quoring_controller_drives()) follow_level(level);
+    follow_level(level);
     pump.drive.data[0] = choose_pumps(level, pump.drive_faults.data[0]);
     send_status(now_us);
 }

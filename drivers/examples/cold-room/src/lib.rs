@@ -143,7 +143,7 @@ pub fn control(cycle: &mut Cycle<Room>, door: Door) {
     cycle.drive_until(HEATER, cycle.deadline_of(room.heater_end));
     // ANCHOR_END: drive
     // Without the coil sensor, only the timer ends a defrost.
-    if cycle.is_on(HEATER) && !cycle.is_missing(COIL) && temperature(cycle, COIL) > 8.0 {
+    if room.heater_end.is_some() && !cycle.is_missing(COIL) && temperature(cycle, COIL) > 8.0 {
         cycle.submit(Command::EndDefrost);
     }
 
@@ -168,7 +168,7 @@ fn count_run_time(cycle: &mut Cycle<Room>) {
     let saved = cycle.state().run_seconds;
     let seconds = cycle.last_sent(RUN_SECONDS).map_or(0, u32::from_le_bytes).max(saved);
     cycle.set(RUN_SECONDS, &seconds.saturating_add(cycle.is_on(COMPRESSOR).into()).to_le_bytes());
-    if cycle.is_active() && seconds - saved >= 3600 {
+    if seconds - saved >= 3600 {
         cycle.submit(Command::SaveRunTime { seconds });
     }
 }

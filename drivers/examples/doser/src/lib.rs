@@ -62,7 +62,7 @@ pub fn control(cycle: &mut Cycle<Doser>) {
     cycle.drive_pin_until(cycle.deadline());
     cycle.set(PUMP, &[is_dosing.into()]);
     // ANCHOR_END: outputs
-    if cycle.is_active() && is_dosing && cycle.data(FLOW)[0] > 200 {
+    if is_dosing && cycle.data(FLOW)[0] > 200 {
         cycle.submit(Command::Stop); // a burst hose
     }
 }

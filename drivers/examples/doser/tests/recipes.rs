@@ -16,8 +16,10 @@ fn control(cycle: &mut Cycle<Doser>, has_valve_supply: bool) {
     if !has_valve_supply {
         cycle.unfit(); // a fault of this board, so another one takes over
     }
-    let has_pump_fault = cycle.is_missing(STATUS) || cycle.data(STATUS)[0] == 1;
-    if cycle.is_active() && has_pump_fault && cycle.state().until.is_some() {
+    // The pump may be silent until an active board commands it.
+    let has_pump_fault =
+        if cycle.is_missing(STATUS) { cycle.is_active() } else { cycle.data(STATUS)[0] == 1 };
+    if has_pump_fault && cycle.state().until.is_some() {
         cycle.submit(Command::Stop); // a fault of the machine, which no failover would fix
     }
 }

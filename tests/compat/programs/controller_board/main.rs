@@ -55,7 +55,7 @@ impl Product {
             Some(Err(error)) => println!("error {error}"),
             None => {}
         }
-        self.wanted.take_if(|number| cycle.submit_within(*number, Duration::from_secs(5)));
+        self.wanted.take_if(|number| cycle.submit_local(*number));
         if self.is_unfit {
             cycle.unfit();
         }

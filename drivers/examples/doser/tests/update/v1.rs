@@ -82,7 +82,7 @@ pub fn control(cycle: &mut Cycle<Doser>) {
     let is_dosing = cycle.now() < cycle.deadline();
     cycle.drive_pin_until(cycle.deadline());
     cycle.set(PUMP, &[is_dosing.into()]);
-    if cycle.is_active() && is_dosing && cycle.data(FLOW)[0] > 200 {
+    if is_dosing && cycle.data(FLOW)[0] > 200 {
         cycle.submit(Command::Stop);
     }
 }
