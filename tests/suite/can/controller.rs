@@ -225,6 +225,7 @@ fn stops(machine: &Machine<Pump>) -> Vec<StopCause> {
 fn assert_no_start(machine: &Machine<Pump>, scenario: impl FnOnce()) {
     _ = machine.take_edges(Pin::new(0));
     scenario();
+    machine.run_for(ms(100));
     machine.run_for(machine.longest_gap().times(4));
     let edges = machine.take_edges(Pin::new(0));
     assert!(!machine.is_pin_on() && edges.iter().all(|(.., is_on)| !is_on), "{edges:?}\n{machine}");

@@ -6,6 +6,7 @@
 //!
 //! The entry is one of a stream without a client, so that no ledger takes it for that of a frame.
 
+use core::cmp::Ordering;
 use core::mem::take;
 
 use quoring_core::{ClientId, EntryId, Gate, LogIndex, Raft, Refused, RequestId};
@@ -47,30 +48,48 @@ impl Decisions {
 pub struct Turn {
     /// The place of the slot's last command among the submissions of its cycle.
     place: u16,
-    /// Whether a later submission has waited for the slot in this cycle, and in the last one.
-    is_awaited: bool,
-    was_awaited: bool,
+    /// Which submissions have waited for the slot in this cycle, and in the last one.
+    waiting: Waiters,
+    kept_for: Waiters,
+}
+
+/// The submissions that come next, relative to the one that has had the slot.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+#[repr(u8)]
+enum Waiters {
+    #[default]
+    None = 0,
+    Earlier,
+    Later,
 }
 
 impl Turn {
     /// Prepares a call of `control`.
     pub fn begin_cycle(&mut self) {
-        self.was_awaited = take(&mut self.is_awaited);
+        self.kept_for = take(&mut self.waiting);
     }
 
-    /// Returns whether the slot is kept for a later submission.
-    pub const fn is_kept(&self) -> bool {
-        self.was_awaited
+    /// Returns whether the slot is kept for another submission.
+    pub fn is_kept(&self) -> bool {
+        self.kept_for != Waiters::None
     }
 
     /// Returns whether the submission at this place may have the slot, if that is free.
-    pub const fn admits(&self, place: u16) -> bool {
-        !self.was_awaited || place > self.place
+    pub fn admits(&self, place: u16) -> bool {
+        !self.is_kept() || self.side_of(place) == self.kept_for
     }
 
     /// Notes that this submission has not got the slot.
-    pub const fn refuse(&mut self, place: u16) {
-        self.is_awaited |= place > self.place;
+    pub fn refuse(&mut self, place: u16) {
+        self.waiting = self.waiting.max(self.side_of(place));
+    }
+
+    fn side_of(&self, place: u16) -> Waiters {
+        match place.cmp(&self.place) {
+            Ordering::Less => Waiters::Earlier,
+            Ordering::Equal => Waiters::None,
+            Ordering::Greater => Waiters::Later,
+        }
     }
 }
 

@@ -123,7 +123,8 @@ fn asking_for_one_missing_input_does_not_allow_commands_from_another_one() {
 #[test]
 fn a_flood_of_command_frames_does_not_starve_the_commands_of_the_product() {
     for (seed, period) in [(0, 25), (1, 10), (2, 10), (3, 3)] {
-        let machine = blank_with(derived(3, BUS).with_bus_load(10), seed, |_| Box::new(follow_flow));
+        // Otherwise the frames that are lost would stop the pump.
+        let machine = blank_with(derived(3, BUS).with_bus_load(10).without_stop_command(), seed, |_| Box::new(follow_flow));
         machine.commission();
         machine.set_input(KEYPAD, &[1, 0], ms(period));
         for flow in [1, 7, 1, 7] {
