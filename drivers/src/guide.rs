@@ -84,6 +84,7 @@ pages! {
     takeover: "Lease and handover", "lease-and-handover.md"
     node_outputs: "Outputs on a bare node", "outputs-on-a-bare-node.md"
     can: "CAN bus", "can-bus.md"
+    commands: "Commands and the stop", "commands-and-the-stop.md"
     devices: "Actuators and panels", "actuators-and-panels.md"
     two_links: "Redundant links", "redundant-links.md"
     flash: "Flash storage", "flash-storage.md"

@@ -181,12 +181,18 @@ pub(super) fn lease_end<'a>(binding: &mut impl Binding<'a>) -> Instant {
 
 /// A board without the bus of the command inputs would miss a STOP.
 fn check_command_bus<'a>(binding: &mut impl Binding<'a>) {
-    if let Some(FrameAddress { id, bus, .. }) = binding.state().checks.command_input
-        && binding.has_bus_fault(bus)
-    {
+    let Some(FrameAddress { id, bus, .. }) = binding.state().checks.command_input else { return };
+    if binding.has_bus_fault(bus) {
         binding.state().checks.miss(BoardReason::Input { id, bus, cause: WarningKind::NONE });
     }
-    binding.with_node(|node, state| state.checks.check_isolation(node.raft()));
+    // A standby sends little on a bus where its leader is silent, and so finds no fault there.
+    let misses_peer = binding.misses_peer(bus);
+    binding.with_node(|node, state| {
+        if misses_peer && node.raft().leads().is_none() {
+            state.gate.command_bus_doubted_until = state.now + state.checks.settings.election_timeout;
+        }
+        state.checks.check_isolation(node.raft());
+    });
 }
 
 /// Tells the node whether, and until when, the board is healthy.
@@ -213,7 +219,7 @@ fn start_node<'a>(binding: &mut impl Binding<'a>) {
             node.require_commission();
         }
         node.set_gate(Gate::Settling);
-        state.ledger.start(node.raft(), state.checks.command_expiry());
+        state.ledger.start(node.raft(), &state.checks);
         state.has_work = true;
     });
 }

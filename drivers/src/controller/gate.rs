@@ -3,7 +3,8 @@
 //! The core withholds each lease until this gate opens, so pins, output frames and `is_active` all
 //! obey it. It opens when:
 //!
-//! 1. The leader is healthy, and a quorum has granted a lease.
+//! 1. The leader is healthy, and a quorum has granted a lease. If it has missed its last leader on
+//!    the bus of the command inputs, it has had time to find a fault there.
 //! 2. It owes no stop, and its *early* commands are applied: those that it had when the lease
 //!    began. Later ones do not count, so a stream of commands cannot keep the gate closed.
 //! 3. The standbys are *settled*: the same is true of each one that responds. After an outage, the
@@ -43,6 +44,8 @@ pub(super) struct GateState {
     /// What the maintenance part hears of the other boards.
     pub(super) neighbors: Neighbors,
     has_seen_machine: bool,
+    /// Until when a fault of the bus of the command inputs may be undetected.
+    pub(super) command_bus_doubted_until: Instant,
 }
 
 /// The progress of a lease that has not been published.
@@ -95,7 +98,7 @@ impl GateState {
         if has_contact {
             self.contact_at = Some(now);
         }
-        if raft.leader_report().is_some_and(|leader| !leader.is_settling) {
+        if raft.leader_report().is_some_and(|leader| leader.gate != Gate::Settling) {
             self.note_settled();
         }
 
@@ -178,17 +181,21 @@ pub(super) fn begin_control<'a>(binding: &mut impl Binding<'a>) {
         if gate == Gate::Open && state.stop.is_owed() {
             node.set_gate(Gate::Closed);
         }
-        if gate == Gate::Open || !node.raft().is_current_leader(state.now) {
+        if gate == Gate::Open || node.raft().leads().is_none() {
             return;
         }
-        let are_others_settled = state.are_others_settled(node.raft());
-        if gate == Gate::Settling && are_others_settled {
+        let are_others_settled = node.raft().is_current_leader(state.now) && state.are_others_settled(node.raft());
+        if are_others_settled {
             state.gate.note_settled();
-            node.set_gate(Gate::Closed);
+        }
+        let wanted = if state.gate.follows_outage { Gate::Settling } else { Gate::Closed };
+        if gate != wanted {
+            node.set_gate(wanted);
         }
         match state.gate.stage {
             GateStage::Idle => {}
             _ if state.stop.is_owed() => state.gate.stage = GateStage::Draining,
+            _ if state.now < state.gate.command_bus_doubted_until => {}
             GateStage::Draining if are_others_settled && !state.has_early_commands() => {
                 state.gate.stage = GateStage::Drained;
             }
@@ -208,7 +215,7 @@ pub(super) fn end_control<'a>(binding: &mut impl Binding<'a>) -> bool {
         };
         if unsettled_from != node.raft().unsettled_from() {
             node.set_unsettled_from(unsettled_from);
-            state.has_work |= node.raft().leader_report().is_some_and(|leader| leader.is_settling);
+            state.has_work |= node.raft().leader_report().is_some_and(|leader| leader.gate != Gate::Open);
         }
         // A failure in `control` has ended the lease.
         let opens = node.raft().could_drive(state.now) && state.advance_decisions(node.raft().applied());

@@ -7,8 +7,8 @@
 //! ```
 //!
 //! The gate only withholds the output lease, so split brain does not depend on it. The rounds carry
-//! its two signals: a leader tells whether it is still settling, and a follower whether it has
-//! commands from before that leader's term.
+//! its two signals: a leader tells the position of its gate, and a follower whether it has commands
+//! from before that leader's term.
 
 use crate::base::capabilities::Capabilities;
 use crate::base::types::{Instant, Term};
@@ -24,7 +24,7 @@ pub enum Gate {
     /// The node has none.
     #[default]
     Absent,
-    /// It is closed, and the leader waits for its followers to settle.
+    /// It is closed, and the leader may have missed commands that only its followers have.
     Settling,
     /// The output lease is withheld.
     Closed,
@@ -35,8 +35,8 @@ pub enum Gate {
 /// What a follower knows of its leader.
 #[derive(Clone, Copy, Debug)]
 pub struct LeaderReport {
-    /// Whether its gate is [`Gate::Settling`].
-    pub is_settling: bool,
+    /// Its gate. Without one, it counts as open.
+    pub gate: Gate,
     /// Whether it has a gate, and the command version of this node.
     pub has_same_firmware: bool,
 }
@@ -95,10 +95,10 @@ impl Raft<'_> {
         self.peers.iter().any(|peer| peer.is_unsettled && self.has_responded(peer, self.config.election_timeout))
     }
 
-    /// Returns whether a member other than the witness has not reported in this term.
+    /// Returns whether a member other than the witness has not confirmed a round in this term.
     #[doc(hidden)]
     pub fn has_unreported_peer(&self) -> bool {
-        let unreported = self.nodes_where(|peer: &Progress| peer.capabilities.is_none(), false);
+        let unreported = self.nodes_where(|peer: &Progress| !peer.has_confirmed, false);
         !self.config.without_witness(self.members().all()).intersection(unreported).is_empty()
     }
 
@@ -106,8 +106,9 @@ impl Raft<'_> {
     pub(crate) const fn leader_capabilities(&self) -> Capabilities {
         match self.state.output.gate {
             Gate::Absent => self.config.capabilities,
-            Gate::Settling => self.config.capabilities.with(Capabilities::GATE).with(Capabilities::SETTLING),
-            Gate::Closed | Gate::Open => self.config.capabilities.with(Capabilities::GATE),
+            Gate::Settling => self.config.capabilities.with(Capabilities::GATE),
+            Gate::Closed => self.config.capabilities.with(Capabilities::GATE_CLOSED),
+            Gate::Open => self.config.capabilities.with(Capabilities::GATE_OPEN),
         }
     }
 }
@@ -137,10 +138,12 @@ impl Raft<'_> {
         let follows = self.state.role == Role::Follower && self.state.leader.is_some();
         let leader = self.state.following.leader_capabilities().filter(|_| follows)?;
         let has_version = leader.command_version() == self.config.capabilities.command_version();
-        Some(LeaderReport {
-            is_settling: leader.has_any(Capabilities::SETTLING),
-            has_same_firmware: leader.has_any(Capabilities::GATE) && has_version,
-        })
+        let gate = match (leader.has_any(Capabilities::GATE_CLOSED), leader.has_any(Capabilities::GATE_OPEN)) {
+            (true, true) => Gate::Settling,
+            (true, false) => Gate::Closed,
+            (false, _) => Gate::Open,
+        };
+        Some(LeaderReport { gate, has_same_firmware: leader.has_any(Capabilities::GATE) && has_version })
     }
 
     /// A leader without a gate is not told, because 0.1.6 gives the bit another meaning.

@@ -9,7 +9,7 @@ use quoring::parts::{EntryId, Late, Raft};
 use quoring::plain::{PlainEntry, Request, StateMachine};
 use quoring::state::Response;
 use quoring::status::Cause;
-use quoring::transport::redundant::Side;
+use quoring::transport::redundant::{LinkStatus, Side};
 use quoring::{Instant, OutputLease};
 
 use super::{BindingPointer, CBinding, commands, declarations};
@@ -68,9 +68,11 @@ impl Binding<'static> for CBinding {
     }
 
     fn has_bus_fault(&mut self, bus: u8) -> bool {
-        let side = if bus == 0 { Side::First } else { Side::Second };
-        let fault = self.with_node(|node, _| node.link().two_links().map(|links| links.status(side).fault));
-        fault.flatten().is_some_and(|fault| fault != Cause::NONE)
+        bus_status(self, bus).is_some_and(|status| status.fault != Cause::NONE)
+    }
+
+    fn misses_peer(&mut self, bus: u8) -> bool {
+        bus_status(self, bus).is_some_and(|status| !status.missing.is_empty())
     }
 
     fn send_until(&mut self, frame: &OutgoingFrame<'_>, end: Instant) -> ErrorCode {
@@ -174,6 +176,12 @@ impl Binding<'static> for CBinding {
             (code.forward)(self);
         }
     }
+}
+
+/// Returns the status of this bus, if there are two.
+fn bus_status(binding: &mut CBinding, bus: u8) -> Option<LinkStatus> {
+    let side = if bus == 0 { Side::First } else { Side::Second };
+    binding.with_node(|node, _| node.link().two_links().map(|links| links.status(side)))?
 }
 
 /// Applies an entry, and shows it to the ledger and the command slots.

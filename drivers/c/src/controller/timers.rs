@@ -16,7 +16,6 @@ use crate::timer::deadline_at;
 #[derive(Clone, Copy)]
 #[repr(u8)]
 pub enum TimerState {
-    #[expect(dead_code, reason = "the caller's zeros are this variant")]
     New = 0,
     #[cfg(feature = "time")]
     Following(LocalTimer),

@@ -2,7 +2,7 @@
 
 use core::mem::take;
 
-use quoring_core::Instant;
+use quoring_core::{Gate, Instant, Raft};
 use quoring_ports::{Clock, Link, PolledStore};
 
 use super::ledger::{CommandLedger, EncodedCommand, ForgottenFrames, has_caught_up};
@@ -35,7 +35,7 @@ pub fn forward_commands<'a>(binding: &mut impl CommandBinding<'a>, queue: Comman
         let has_appended = ledger.append_frames(node, must_yield);
         let was_reading = ledger.state.read.is_some();
         let cause = ledger.find_loss(node).or(ledger.find_overrun());
-        ledger.end_cycle();
+        ledger.end_cycle(node.raft());
         let dropped = ledger.state.dropped.take().and_then(|number| ledger.decoder.command_input(number.into()));
         (has_appended || ledger.state.read.is_some() && !was_reading, cause, dropped)
     });
@@ -66,12 +66,15 @@ impl CommandLedger<'_> {
             (self.state.restored, self.state.was_away) = (node.last_restored(), true);
             self.overtake_all();
         }
-        let leader = raft.leader_report();
-        if self.state.was_away && leader.is_some_and(|leader| !leader.is_settling) {
-            self.queue.clear();
-            self.state.forgotten = ForgottenFrames::default();
+        match raft.leader_report().map(|leader| leader.gate) {
+            Some(Gate::Open) if take(&mut self.state.was_away) => {
+                self.queue.clear();
+                self.state.forgotten = ForgottenFrames::default();
+            }
+            // Nobody else may have heard these frames.
+            Some(Gate::Settling) => self.state.was_away = false,
+            _ => self.state.was_away &= raft.leads().is_none(),
         }
-        self.state.was_away &= leader.is_none() && raft.leads().is_none();
 
         self.state.marks_early = early == EarlyCommands::All;
         // The gate does not wait longer than usual for a frame with a long expiry.
@@ -125,8 +128,8 @@ impl CommandLedger<'_> {
         &mut self,
         node: &mut PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
     ) -> Option<StopCause> {
-        if self.state.was_away || self.find_expired(self.now).is_none() && !self.state.forgotten.have_expired(self.now)
-        {
+        let awaits_leader = self.state.was_away && node.raft().leader_report().is_none();
+        if awaits_leader || self.find_expired(self.now).is_none() && !self.state.forgotten.have_expired(self.now) {
             self.state.read = None;
             return None;
         }
@@ -159,27 +162,33 @@ impl CommandLedger<'_> {
         self.queue.find(&|frame| frame.appended == 0 && frame.deadline < time)
     }
 
-    /// A standby's overrun does not matter, unless it takes over before the frame has expired.
+    /// Finds a frame for which the leader's ledger or its CAN controller has had no space. A
+    /// standby's overrun does not matter, unless it takes over before the frame has expired.
     fn find_overrun(&mut self) -> Option<StopCause> {
-        if take(&mut self.state.has_overflowed) {
-            self.state.dropped = Some(0);
-            return Some(StopCause::LostFrame);
-        }
         if self.queue.take_overrun() {
             self.state.overrun_until = self.now + self.state.default_expiry;
             self.state.dropped = Some(0);
         }
-        (self.state.leads.is_some() && self.now < self.state.overrun_until).then(|| {
-            self.state.overrun_until = Instant(0);
-            StopCause::Overrun
-        })
+        let has_overrun = self.state.leads.is_some() && self.now < take(&mut self.state.overrun_until);
+        if !take(&mut self.state.has_overflowed) && !has_overrun {
+            return None;
+        }
+        // The waiting frames may be older than the lost one, so they must not follow the stop.
+        self.state.dropped = Some(0);
+        self.queue.update_all(&|frame| frame.count = frame.appended);
+        while let Some(position) = self.queue.find(&|frame| frame.count == 0) {
+            self.queue.remove(position);
+        }
+        Some(if has_overrun { StopCause::Overrun } else { StopCause::LostFrame })
     }
 
-    fn end_cycle(&mut self) {
+    fn end_cycle(&mut self, raft: &Raft<'_>) {
         let has_any = |is_wanted: &dyn Fn(&PendingFrame) -> bool| {
             self.state.forgotten.count > 0 || self.queue.find(&|frame| !frame.may_be_lost && is_wanted(frame)).is_some()
         };
         (self.state.has_frames, self.state.has_early_frames) = (has_any(&|_| true), has_any(&|frame| frame.is_early));
+        // A board that may not see its entries must not hold back a leader that has been there.
+        self.state.has_early_frames &= !self.state.was_away || raft.leader_report().is_none();
         self.state.heard_after = self.state.heard_after.max(self.state.drained_at);
     }
 }

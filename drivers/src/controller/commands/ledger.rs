@@ -11,7 +11,7 @@
 //! | Another leader's frame or stop overtakes the frames before its match, or all without one. So do a snapshot and the expiry. No leader appends an overtaken frame. | A START is replayed after a later STOP. |
 //! | A frame is lost if it has expired, and a read that began after that shows no entry. | An unplugged standby stops the machine on its return. |
 //! | A full ledger only counts its oldest frame. An entry without a match confirms such a frame. | A burst either loses a STOP or stops the machine. |
-//! | After a start or a snapshot, a standby drops its frames if its leader has already settled. | A restarted standby stops the machine. |
+//! | After a start or a snapshot, a standby drops its frames if its leader drives without having waited for it. | A restarted standby stops the machine. |
 //! | The repeat filter sees the oldest frame before each entry, and when the board has caught up. | A keypad's repeat counts as lost, once another command has changed the state. |
 //!
 //! This file applies the rules for an entry, `admission` those for a new frame, and `forward` those
@@ -21,6 +21,7 @@ use quoring_core::{Duration, EntryId, Instant, LogIndex, Raft, Term};
 
 use super::decisions::is_decision;
 use super::queue::{CommandQueue, PendingFrame, QueuedFrame};
+use crate::controller::health::Checks;
 use crate::controller::inputs::Input;
 use crate::engine::clients::Read;
 use crate::plain::PlainEntry;
@@ -88,6 +89,7 @@ pub trait FrameDecoder {
 pub struct LedgerState {
     /// The expiry of a command input that sets none.
     pub(super) default_expiry: Duration,
+    commit_time: Duration,
     /// The end of the log when the node started.
     pub(super) replayed: EntryId,
     /// The last snapshot that the node has restored.
@@ -158,8 +160,8 @@ impl ForgottenFrames {
 
 impl LedgerState {
     /// Begins the ledger of a node that has just started.
-    pub(in crate::controller) fn start(&mut self, raft: &Raft<'_>, default_expiry: Duration) {
-        self.default_expiry = default_expiry;
+    pub(in crate::controller) fn start(&mut self, raft: &Raft<'_>, checks: &Checks) {
+        (self.default_expiry, self.commit_time) = (checks.command_expiry(), checks.commit_time());
         self.replayed = raft.last_inherited();
         (self.is_starting, self.was_away, self.marks_early) = (true, true, true);
     }
@@ -218,8 +220,13 @@ impl CommandLedger<'_> {
             }
             // The entry may be that of the later frame. If so, the older one is lost, and the later
             // one takes its place: its own entry then has time to arrive.
-            if let Some(position) = in_order.filter(|_| in_order != oldest) {
-                self.queue.update(position, &|frame| frame.may_append = false);
+            if let Some((later, older)) = in_order.zip(oldest).filter(|(later, older)| later != older) {
+                let older = self.queue.get(older);
+                let deadline = older.deadline.max(self.now + self.state.commit_time);
+                self.queue.update(later, &|frame| {
+                    (frame.may_append, frame.deadline) = (false, frame.deadline.min(deadline));
+                    frame.is_early |= older.is_early;
+                });
             }
         }
         match oldest {

@@ -7,7 +7,7 @@ use core::ffi::CStr;
 use core::fmt;
 use core::task::{Poll, ready};
 
-use quoring_core::{Duration, Refused, Response};
+use quoring_core::{Duration, Gate, Refused, Response};
 use quoring_ports::{Clock, Link, PolledStore};
 
 use crate::controller::binding::Binding;
@@ -162,7 +162,7 @@ pub(in crate::controller) fn submit_stop<'a>(binding: &mut impl Binding<'a>) {
         if state.stop.has_doubt && (leader.is_some() || node.raft().is_current_leader(state.now())) {
             state.stop.has_doubt = false;
             // If the machine has run on without this board, the caller's error suffices.
-            if leader.is_none_or(|leader| leader.is_settling) {
+            if leader.is_none_or(|leader| leader.gate != Gate::Open) {
                 state.owe_stop(StopCause::UnansweredCommand);
             }
         }

@@ -4,7 +4,7 @@ use core::cell::Cell;
 use core::mem::take;
 use core::task::{Context, Waker};
 
-use quoring_core::{EntryId, Instant};
+use quoring_core::{Cause, EntryId, Instant};
 use quoring_ports::Clock;
 
 use super::commands::TypedDecoder;
@@ -87,7 +87,17 @@ where
     }
 
     fn has_bus_fault(&mut self, bus: u8) -> bool {
-        self.controller.node.as_ref().is_some_and(|node| node.link().has_bus_fault(bus))
+        self.controller
+            .node
+            .as_ref()
+            .is_some_and(|node| node.link().bus_status(bus).is_some_and(|it| it.fault != Cause::NONE))
+    }
+
+    fn misses_peer(&mut self, bus: u8) -> bool {
+        self.controller
+            .node
+            .as_ref()
+            .is_some_and(|node| node.link().bus_status(bus).is_some_and(|it| !it.missing.is_empty()))
     }
 
     fn send_until(&mut self, frame: &OutgoingFrame<'_>, end: Instant) -> ErrorCode {

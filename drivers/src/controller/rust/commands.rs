@@ -13,7 +13,7 @@ use crate::typed::{Replica, TypedState};
 ///
 /// Each frame takes effect at most once and in bus order, even in a failover or while no board is
 /// healthy. If one is lost, the controller applies the [stop command](Settings::with_stop_command):
-/// see [the guarantees](crate::guide::actuators#what-happens-to-a-command).
+/// see [the guarantees](crate::guide::commands).
 ///
 /// Each command wears the flash. So for a keypad that repeats its frame, add
 /// [a filter](Settings::with_repeat_filter), and use an [`Input`] for a sensor.

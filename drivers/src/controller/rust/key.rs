@@ -9,6 +9,7 @@ use quoring_ports::{Link, LinkReport, Received};
 use super::link::{BoardLink, LinkLayer};
 use super::{Board, SetupError};
 use crate::transport::can::TagOf;
+use crate::transport::redundant::LinkStatus;
 use crate::transport::redundant::{BelowSeal, SealedRedundant};
 use crate::transport::sealed::{SealError, SipMac, is_blank};
 
@@ -74,8 +75,8 @@ impl<B: Board, const PEERS: usize> LinkLayer for SealedLink<'_, B, PEERS> {
         self.report()
     }
 
-    fn has_bus_fault(&self, bus: u8) -> bool {
-        self.sealed().link().has_bus_fault(bus)
+    fn bus_status(&self, bus: u8) -> Option<LinkStatus> {
+        self.sealed().link().bus_status(bus)
     }
 
     fn set_keys(&self, keys: Keys) {

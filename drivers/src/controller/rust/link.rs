@@ -17,6 +17,7 @@ use super::{Board, IdMask, Settings, SetupError};
 use crate::transport::can::{Can, CanBuffers, CanParts};
 #[cfg(feature = "sealed")]
 use crate::transport::redundant::BelowSeal;
+use crate::transport::redundant::LinkStatus;
 use crate::typed::TypedState;
 
 pub(super) type BusLink<'a, B> = Can<'a, NoopRawMutex, ClusterPort<'a, B>, <B as Board>::Clock>;
@@ -32,8 +33,8 @@ pub(super) trait LinkLayer: Link {
     /// Returns [`Link::report`], which a trait object lacks.
     fn layer_report(&self) -> LinkReport;
 
-    /// Returns whether there are two buses, and the board cannot send on this one.
-    fn has_bus_fault(&self, bus: u8) -> bool;
+    /// Returns the status of this bus, if there are two.
+    fn bus_status(&self, bus: u8) -> Option<LinkStatus>;
 
     /// Returns the link if it consists of two buses without a key.
     #[cfg(feature = "sealed")]
@@ -164,9 +165,9 @@ impl<'a, B: Board> BoardLink<'a, B> {
         Can::new_in(port, clock, config, bus, buffers).map(|link| Self::Can(place.fill(link))).map_err(SetupError::Bus)
     }
 
-    /// See [`LinkLayer::has_bus_fault`].
-    pub(super) fn has_bus_fault(&self, bus: u8) -> bool {
-        matches!(self, Self::Layer(layer) if layer.has_bus_fault(bus))
+    /// See [`LinkLayer::bus_status`].
+    pub(super) fn bus_status(&self, bus: u8) -> Option<LinkStatus> {
+        if let Self::Layer(layer) = self { layer.bus_status(bus) } else { None }
     }
 }
 

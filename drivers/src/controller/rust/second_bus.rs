@@ -3,14 +3,14 @@
 use core::cell::RefCell;
 use core::fmt;
 
-use quoring_core::{Cause, Config, Late};
+use quoring_core::{Config, Late};
 use quoring_ports::{Link, LinkReport};
 
 use super::hardware::{BoardBus, ClusterFrames, ClusterPort, Hardware};
 use super::link::{BoardLink, BusLink, LinkLayer};
 use super::{Board, IdMask, SetupError};
 use crate::transport::can::{CanBuffers, CanConfig};
-use crate::transport::redundant::{Redundant, RedundantError, Side};
+use crate::transport::redundant::{LinkStatus, Redundant, RedundantError, Side};
 
 type TwoBuses<'a, B, const PEERS: usize> = Redundant<BoardLink<'a, B>, BoardLink<'a, B>, <B as Board>::Clock, PEERS>;
 
@@ -105,8 +105,8 @@ impl<B: Board, const PEERS: usize> LinkLayer for TwoBuses<'_, B, PEERS> {
         self.report()
     }
 
-    fn has_bus_fault(&self, bus: u8) -> bool {
-        self.status(if bus == 0 { Side::First } else { Side::Second }).fault != Cause::NONE
+    fn bus_status(&self, bus: u8) -> Option<LinkStatus> {
+        Some(self.status(if bus == 0 { Side::First } else { Side::Second }))
     }
 
     #[cfg(feature = "sealed")]

@@ -124,7 +124,8 @@ fn asking_for_one_missing_input_does_not_allow_commands_from_another_one() {
 fn a_flood_of_command_frames_does_not_starve_the_commands_of_the_product() {
     for (seed, period) in [(0, 25), (1, 10), (2, 10), (3, 3)] {
         // Otherwise the frames that are lost would stop the pump.
-        let machine = blank_with(derived(3, BUS).with_bus_load(10).without_stop_command(), seed, |_| Box::new(follow_flow));
+        let machine =
+            blank_with(derived(3, BUS).with_bus_load(10).without_stop_command(), seed, |_| Box::new(follow_flow));
         machine.commission();
         machine.set_input(KEYPAD, &[1, 0], ms(period));
         for flow in [1, 7, 1, 7] {
@@ -180,8 +181,8 @@ fn no_board_drives_while_all_lack_the_bus_of_the_commands() {
     let (machine, _) = running_without_frames_on_first_bus();
     // The boards notice the repair in another order each time.
     for outage in 0..4 {
-        machine.cut_bus(0);
-        machine.run_for(Duration(TIMEOUT.times(4).0 + 13_000 * outage));
+        assert_no_start(&machine, || machine.cut_bus(0));
+        machine.run_for(ms(13 * outage));
         assert_stays(&machine, TIMEOUT.times(2), || machine.active().is_none());
         assert!((0..3).all(|board| matches!(reason(&machine, board), Some(Reason::CommandBus(_)))), "{machine}");
         machine.restore_bus(0);

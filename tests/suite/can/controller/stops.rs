@@ -158,6 +158,24 @@ fn more_frames_than_the_ledger_holds_stop_the_machine() {
 }
 
 #[test]
+fn no_older_frame_follows_the_stop_for_an_overrun() {
+    let (machine, _) = running_with(FAST.with_repeat_filter(|_, _| false), 10);
+    machine.allow_flash_wear();
+    // The STOP in the middle of a burst is lost if the burst meets an erase.
+    for round in 0..200 {
+        machine.run_for(ms(round % 13));
+        [1, 1, 1, 0].into_iter().for_each(|is_on| machine.send(SWITCH, &[is_on]));
+        (0..4).for_each(|_| machine.send(DOSE, &[0]));
+        machine.run_for(ms(900));
+        assert!(!machine.is_pin_on(), "round {round}: {machine}");
+        if stops(&machine).contains(&StopCause::Overrun) {
+            return;
+        }
+    }
+    panic!("no burst has met an erase");
+}
+
+#[test]
 fn a_rescue_stops_the_machine_even_if_the_survivor_restarts_meanwhile() {
     for delay in [0, 100, 250, 400, 5000] {
         let (machine, [active, survivor, other]) = running_with(FAST, 8);
