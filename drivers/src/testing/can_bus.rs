@@ -167,6 +167,7 @@ pub struct Traffic {
 }
 
 pub type Tap = Box<dyn Fn(usize, &CanFrame)>;
+pub type DeviceTap = Box<dyn Fn(&CanFrame, &[usize])>;
 
 #[derive(Default)]
 pub struct Wires {
@@ -186,6 +187,8 @@ pub struct Wires {
     pub log: Option<String>,
     /// Gets each frame of a controller that has arrived, with the place of its sender.
     pub tap: Option<Tap>,
+    /// Gets each frame of another device, with the places whose controllers have accepted it.
+    pub device_tap: Option<DeviceTap>,
 }
 
 pub struct Bus {
@@ -303,7 +306,8 @@ impl Bus {
 
     /// Ends a transmission, which has taken `time`, in all controllers.
     fn finish(&self, Transmission { frame, format, senders }: Transmission, time: u64) {
-        let Wires { controllers, noise, traffic, collisions, log, tap, disturbance, foreign, .. } = &mut *self.wires();
+        let Wires { controllers, noise, traffic, collisions, log, tap, device_tap, disturbance, foreign, .. } =
+            &mut *self.wires();
         let now = self.clock.now();
         let damage = disturbance.damage(controllers, &senders, &mut self.random.borrow_mut());
         let one_in = |count| self.random.borrow_mut().one_in(count);
@@ -311,10 +315,11 @@ impl Bus {
         let parts = controllers.iter_mut().enumerate().filter_map(|(place, controller)| {
             let (controller, sent) = (controller.as_mut()?, senders.iter().find(|(sender, _)| *sender == place));
             let at = sent.map(|(_, at)| *at).filter(|at| *at < controller.waiting.len());
-            (!controller.is_unplugged).then_some((at, controller, damage.has_missed[place]))
+            (!controller.is_unplugged).then_some((at, controller, place))
         });
         let parts: Vec<_> = parts.filter(|(at, it, _)| at.is_some() || it.state() != BusState::Off).collect();
-        let is_acknowledged = self.foreign > 0 || parts.iter().any(|(at, _, has_missed)| at.is_none() && !has_missed);
+        let is_acknowledged =
+            self.foreign > 0 || parts.iter().any(|(at, _, place)| at.is_none() && !damage.has_missed[*place]);
         let is_own = !senders.is_empty();
         let mut is_destroyed = is_own && (parts.iter().all(|(at, ..)| at.is_none()) || one_in(noise.destroyed));
         is_destroyed |= damage.is_destroyed;
@@ -328,7 +333,8 @@ impl Bus {
             is_destroyed |=
                 sender.is_broken || one_in(sender.bad_frames) || differs && sender.state() == BusState::Active;
         }
-        for (at, controller, has_missed) in parts {
+        let (mut receivers, mut count) = ([0; PLACES], 0);
+        for (at, controller, place) in parts {
             match at {
                 Some(at) if is_destroyed || controller.waiting[at].1 != frame => controller.errors += 8,
                 Some(_) if !is_acknowledged => controller.errors += 8 * u32::from(controller.errors < 128),
@@ -337,10 +343,12 @@ impl Bus {
                     controller.waiting.remove(at);
                     controller.senders.drain(..).for_each(Waker::wake);
                 }
-                None if is_destroyed || has_missed => controller.receive(now, None),
+                None if is_destroyed || damage.has_missed[place] => controller.receive(now, None),
                 None if controller.filter.iter().all(|accepts| accepts(frame.id())) => {
                     let (copies, is_lost) = (1 + usize::from(one_in(noise.doubled)), one_in(noise.lost));
                     (0..copies).filter(|_| !is_lost).for_each(|_| controller.receive(now, Some(frame)));
+                    receivers[count] = place;
+                    count += usize::from(!is_lost);
                 }
                 None => {}
             }
@@ -353,6 +361,9 @@ impl Bus {
         if is_own && is_acknowledged && !is_destroyed {
             *traffic = Traffic { frames: traffic.frames + 1, busy: traffic.busy + time };
             tap.iter().for_each(|tap| senders.iter().for_each(|(sender, _)| tap(*sender, &frame)));
+        }
+        if let Some(tap) = device_tap.as_ref().filter(|_| !is_own && !is_destroyed) {
+            tap(&frame, &receivers[..count]);
         }
         match log {
             Some(log) if is_destroyed => candump::write_error(log, now),

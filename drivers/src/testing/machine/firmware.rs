@@ -8,12 +8,12 @@ use std::rc::Rc;
 use std::vec::Vec;
 
 use embassy_futures::select::select3;
-use quoring_core::{ClusterId, NodeId, Role, Status};
+use quoring_core::{ClusterId, EntryId, NodeId, Role, Status};
 
 use super::board::VirtualBoard;
 use super::cabinet::Cabinet;
 use super::cable::BusId;
-use super::chip::Effect;
+use super::chip::{ChipClock, Effect};
 use super::peripherals::Peripherals;
 use super::senders::ProductSender;
 use super::state_type::StateType;
@@ -25,7 +25,7 @@ use crate::controller::{
 use crate::parts::controller::BOARDS;
 use crate::plain::RequestError;
 use crate::typed::TypedState;
-use crate::{Duration, Instant};
+use crate::{Clock, Duration, Instant};
 
 /// The time from a reset to `main`.
 const BOOT_TIME: Duration = Duration::from_millis(5);
@@ -97,6 +97,8 @@ pub(super) struct Observed {
     pub(super) time: Instant,
     pub(super) status: Option<Status>,
     pub(super) machine_id: Option<ClusterId>,
+    pub(super) inherited: EntryId,
+    pub(super) could_drive: bool,
     /// In the time of the machine.
     pub(super) lease_end: Instant,
     pub(super) election_timeout: Duration,
@@ -184,6 +186,10 @@ async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
             time: chip.reached(),
             status: node.map(|(status, ..)| status),
             machine_id: controller.node().map(|node| node.raft().config().cluster),
+            inherited: controller.node().map(|node| node.raft().last_inherited()).unwrap_or_default(),
+            could_drive: controller
+                .node()
+                .is_some_and(|node| node.raft().could_drive(ChipClock(Rc::clone(chip)).now())),
             lease_end: chip.machine_time(lease_end),
             election_timeout: controller.election_timeout(),
             longest_gap: controller.longest_gap(),
