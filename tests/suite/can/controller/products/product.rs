@@ -1,88 +1,103 @@
-//! A random product: its settings, and its control function.
+//! A random product, and its settings.
 
-use std::cell::RefCell;
-use std::rc::Rc;
-
-use quoring::controller::{CanConfig, CommandInput, Cycle, FlashTiming, Input, Output, Settings};
-use quoring::status::LogIndex;
-use quoring::{Duration, Instant};
+use quoring::Duration;
+use quoring::controller::{CanConfig, CommandInput, FlashTiming, Input, Output, Pin, Settings};
 use quoring_kit::{Random, leak, ms};
 
-use super::additions::{Additions, Load, TOOL_BITS};
-use super::plant::{Command, Meter, Plant, Pump};
+use super::super::{HEALTH, KEY, MACHINE_ID};
+use super::plant::{Command, HasPump};
+use super::sensors::{ENGINE_ID, Sensor};
 
-/// The tool sends all commands with one identifier, and the keypad with another.
+/// The most boards of a machine.
+pub(super) const PLACES: usize = 5;
+
+/// The tool sends all its commands with one identifier, which may vary in these bits.
 pub(super) const TOOL: u32 = 0x210;
+pub(super) const TOOL_BITS: u32 = 0xC;
 pub(super) const KEYPAD: u32 = 0x211;
-pub(super) const DRIVE: u32 = 0x202;
-pub(super) const HEALTH: u32 = 0x6C0;
+pub(super) const LIGHT: u32 = 0x222;
 
-pub(super) const SENSOR_PERIOD: Duration = ms(100);
-pub(super) const SENSOR_TIMEOUT: Duration = ms(300);
-const SELECTOR: Input = Input::required(0x181, 1, SENSOR_TIMEOUT);
-const FLOW: Input = Input::required(0x182, 1, SENSOR_TIMEOUT);
-const STATUS: Input = Input::monitored(0x183, 1, SENSOR_TIMEOUT);
-const LEVEL: Input = Input::optional(0x184, 1, ms(300));
+pub(super) const DRIVE: u32 = 0x202;
+pub(super) const COUNTER: u32 = 0x203;
+pub(super) const DISPLAY: u32 = 0x204;
+pub(super) const PULSE: u32 = 0x205;
+/// The machine's own frame of the engine's parameter group.
+const OWN_ENGINE_ID: u32 = ENGINE_ID | 0xFE;
 
 /// How the operator switches the pump.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(super) enum Switch {
     /// One frame for each press.
     Panel,
-    /// A keypad repeats its position.
-    Keypad,
-    /// A required input, which sends this byte for "on". Every board submits its value.
+    /// A keypad repeats its position with this period, and counts its frames in another byte.
+    Keypad(Duration),
+    /// A required input, which sends this byte for "on".
     Selector(u8),
 }
 
+/// What a pin switches.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Product {
-    pub(super) switch: Switch,
-    /// One bit for each of `FLOW`, `STATUS` and `LEVEL`.
-    sensors: usize,
-    pub(super) period: Duration,
-    /// The minimum off time that `control` itself keeps for the pump.
-    pub(super) rest: Duration,
+pub(super) struct Load {
+    pub(super) number: u8,
+    pub(super) pin: Pin,
     pub(super) release: Duration,
-    pub(super) buses: usize,
-    pub(super) command_bus: usize,
+    /// How long its pin must stay off.
+    pub(super) rest: Duration,
+}
+
+impl Load {
+    fn draw(random: &mut Random, number: u8, default_release: Duration) -> Self {
+        let own_release = pick(random, &[None, Some(ms(0)), Some(ms(10)), Some(ms(80))]);
+        let (min_off, release) = (ms(pick(random, &[0, 0, 30, 700, 2500])), own_release.unwrap_or(default_release));
+        let pin = Pin::new(number).with_min_off(min_off);
+        let rest = if min_off == Duration::ZERO { min_off } else { min_off + release };
+        Self { number, pin: own_release.map_or(pin, |release| pin.with_release(release)), release, rest }
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Product {
+    /// The number of boards that run the product.
+    pub(super) boards: usize,
     pub(super) has_witness: bool,
+    has_key: bool,
     /// Whether its first release has timers.
     pub(super) has_time: bool,
     bit_rate: u32,
     timeout: Option<Duration>,
     pub(super) flash: FlashTiming,
-    pub(super) added: Additions,
-}
+    pub(super) buses: usize,
+    pub(super) command_bus: usize,
+    /// The bus of the selector and the flow sensor.
+    sensor_bus: usize,
+    output_bus: usize,
 
-/// What the control function of a board has seen and done in its last call.
-#[derive(Clone, Default)]
-pub(super) struct View {
-    pub(super) calls: u64,
-    pub(super) applied: LogIndex,
-    /// The level of a GPIO with a second load.
-    pub(super) heats: bool,
-    pub(super) pump: Pump,
-    /// How many one-time frames the board has queued, in all its runs.
-    pub(super) pulses: u32,
-    pub(super) engine_id: Option<u32>,
-    /// The time left on the board's timer for the horn.
-    pub(super) horn_left: Duration,
-}
+    pub(super) switch: Switch,
+    pub(super) has_tool_mask: bool,
+    pub(super) sensors: Vec<Sensor>,
+    /// Whether `control` asks if the level is missing, before it reads it.
+    pub(super) guards_level: bool,
 
-pub(super) type Views = Rc<RefCell<[View; 3]>>;
+    release: Duration,
+    /// The minimum off time that `control` itself keeps for the pump.
+    pub(super) rest: Duration,
+    pub(super) pump: Option<Load>,
+    /// It runs with the pump.
+    pub(super) fan: Option<Load>,
+    /// It sounds for this many tenths of a second after its command, while the pump runs.
+    pub(super) horn: Option<(Load, u8)>,
 
-/// The connection of a running program to its view. A reset clears the GPIO.
-#[derive(Clone)]
-struct Gpio {
-    views: Views,
-    board: Option<usize>,
-}
-
-impl Drop for Gpio {
-    fn drop(&mut self) {
-        self.board.into_iter().for_each(|board| self.views.borrow_mut()[board].heats = false);
-    }
+    /// The period of the frame that tells a drive whether the pump is on.
+    pub(super) drive: Option<Duration>,
+    /// The period of a live counter.
+    pub(super) counter: Option<Duration>,
+    /// The minimum interval of a frame with the last note.
+    pub(super) display: Option<Duration>,
+    pub(super) has_pulses: bool,
+    /// Whether one of its outputs matches the mask of the engine's input.
+    has_overlap: bool,
+    /// Whether each board sends a status with `Cycle::send`.
+    pub(super) has_status: bool,
 }
 
 pub(super) fn pick<T: Copy>(random: &mut Random, choices: &[T]) -> T {
@@ -90,116 +105,120 @@ pub(super) fn pick<T: Copy>(random: &mut Random, choices: &[T]) -> T {
 }
 
 impl Product {
-    pub(super) fn draw(random: &mut Random, added: Additions) -> Self {
-        let buses = 1 + usize::from(random.one_in(4));
-        let switches = [Switch::Panel, Switch::Panel, Switch::Keypad, Switch::Selector(0), Switch::Selector(1)];
+    pub(super) fn draw(random: &mut Random) -> Self {
+        let (boards, has_witness) =
+            pick(random, &[(2, true), (5, false), (3, false), (3, false), (3, false), (3, false)]);
+        let (has_pins, has_frames) = pick(random, &[(true, true), (true, true), (true, false), (false, true)]);
+        let (buses, release) = (1 + usize::from(random.one_in(3)), ms(pick(random, &[0, 5, 50])));
+        let (keypad, selector) =
+            (Switch::Keypad(ms(pick(random, &[30, 100]))), Switch::Selector(random.below(2) as u8));
+        let switch = pick(random, &[Switch::Panel, Switch::Panel, keypad, selector]);
+        let groups: [&[Sensor]; 6] = [
+            &[Sensor::Flow],
+            &[Sensor::Engine],
+            &[Sensor::Cells, Sensor::Temperatures],
+            &[Sensor::Status, Sensor::Gauge],
+            &[Sensor::Level],
+            &[Sensor::Demand],
+        ];
+        let mut sensors = Vec::from_iter(groups.into_iter().filter(|_| random.one_in(2)).flatten().copied());
+        sensors.extend((switch == selector).then_some(Sensor::Selector));
+        let [pump, fan, horn] = [0, 1, 5].map(|number| Load::draw(random, number, release));
         Self {
-            switch: pick(random, &switches),
-            sensors: random.below(8),
-            period: ms(pick(random, &[50, 200, 1000, 2000])),
-            rest: ms(pick(random, &[0, 300])),
-            release: ms(pick(random, &[0, 5, 50])),
-            buses,
-            command_bus: random.below(buses),
-            has_witness: random.one_in(8),
+            boards,
+            has_witness,
+            has_key: random.one_in(6),
             has_time: !random.one_in(4),
             bit_rate: pick(random, &[250_000, 500_000]),
-            timeout: random.one_in(3).then_some(ms(1000)),
+            timeout: random.one_in(6).then_some(ms(1000)),
             flash: pick(random, &[FlashTiming::STM32G0, FlashTiming::STM32G4, FlashTiming::STM32G0.in_separate_bank()]),
-            added,
+            buses,
+            command_bus: random.below(buses),
+            sensor_bus: random.below(buses),
+            output_bus: random.below(buses),
+            switch,
+            has_tool_mask: random.one_in(2),
+            guards_level: !random.one_in(3),
+            release,
+            rest: ms(pick(random, &[0, 300])),
+            pump: has_pins.then_some(pump),
+            fan: (has_pins && random.one_in(2)).then_some(fan),
+            horn: (has_pins && random.one_in(2)).then(|| (horn, pick(random, &[5, 20, 80]))),
+            drive: has_frames.then(|| ms(pick(random, &[50, 200, 1000, 2000]))),
+            counter: (has_frames && random.one_in(2)).then(|| ms(pick(random, &[30, 100, 500]))),
+            display: (has_frames && random.one_in(2)).then(|| ms(pick(random, &[40, 150]))),
+            has_pulses: has_frames && random.one_in(2),
+            has_overlap: has_frames && sensors.contains(&Sensor::Engine) && random.one_in(2),
+            has_status: random.one_in(3),
+            sensors,
         }
     }
 
-    /// Returns the number of boards that run the product.
-    pub(super) const fn boards(&self) -> usize {
-        if self.has_witness { 2 } else { 3 }
+    /// Returns the number of boards, with the witness.
+    pub(super) fn nodes(&self) -> usize {
+        self.boards + usize::from(self.has_witness)
     }
 
-    pub(super) fn inputs(&self) -> Vec<Input> {
-        let sensors =
-            [self.wired(FLOW), STATUS, LEVEL].into_iter().enumerate().filter(|(bit, _)| self.sensors >> bit & 1 == 1);
-        let selector = matches!(self.switch, Switch::Selector(_)).then_some(self.selector());
-        sensors.map(|(_, input)| input).chain(selector).chain(self.added.inputs()).collect()
+    pub(super) fn input(&self, sensor: Sensor) -> Input {
+        let is_on_second_bus = self.sensor_bus == 1 && matches!(sensor, Sensor::Selector | Sensor::Flow);
+        if is_on_second_bus { sensor.input().on_second_bus() } else { sensor.input() }
     }
 
-    pub(super) const fn selector(&self) -> Input {
-        self.wired(SELECTOR)
+    /// Returns the loads that are on whenever the pump should be.
+    pub(super) fn steady_loads(&self) -> impl Iterator<Item = Load> + use<> {
+        self.pump.into_iter().chain(self.fan)
     }
 
-    /// Returns whether a board needs the bus of the commands for a required input.
-    pub(super) fn requires_command_bus(&self) -> bool {
-        let has_flow = self.sensors & 1 == 1;
-        has_flow && (self.command_bus == 0 || self.added.wiring.has_sensors_beside_commands)
+    pub(super) fn loads(&self) -> impl Iterator<Item = Load> + use<> {
+        self.steady_loads().chain(self.horn.map(|(load, _)| load))
     }
 
-    const fn wired(&self, input: Input) -> Input {
-        let is_on_second_bus = self.command_bus == 1 && self.added.wiring.has_sensors_beside_commands;
-        if is_on_second_bus { input.on_second_bus() } else { input }
+    /// Returns the outputs for the drive, the counter, the display, the pulses and the overlap.
+    pub(super) fn outputs(&self) -> [Option<Output>; 5] {
+        let wired = |output: Output| if self.output_bus == 1 { output.on_second_bus() } else { output };
+        [
+            self.drive.map(|period| wired(Output::new(DRIVE, 1, period))),
+            self.counter.map(|period| wired(Output::new(COUNTER, 4, period).live())),
+            self.display.map(|interval| Output::new(DISPLAY, 4, ms(1000)).on_change(interval)),
+            self.has_pulses.then_some(Output::once(PULSE, 4)),
+            self.has_overlap.then_some(Output::new(OWN_ENGINE_ID, 1, ms(100))),
+        ]
     }
 
-    pub(super) fn output(&self) -> Option<Output> {
-        self.added.wiring.has_frames().then_some(Output::new(DRIVE, 1, self.period))
-    }
-
-    pub(super) fn settings<M: Meter, const BYTES: usize>(&self) -> Settings<Plant<M>, BYTES> {
+    pub(super) fn settings<S: HasPump, const BYTES: usize>(&self) -> Settings<S, BYTES> {
         let tool = CommandInput::new(TOOL, 1, decode);
-        let tool = if self.added.has_tool_mask { tool.with_mask(!TOOL_BITS) } else { tool };
-        let commands = [tool, CommandInput::new(KEYPAD, 1, |it| Some(Command::Key(it[0] == 1)))];
+        let tool = if self.has_tool_mask { tool.with_mask(!TOOL_BITS) } else { tool };
+        let commands = [tool, CommandInput::new(KEYPAD, 1, decode), CommandInput::new(LIGHT, 1, decode).may_be_lost()];
         let commands = commands.map(|input| if self.command_bus == 1 { input.on_second_bus() } else { input });
         let mut settings =
-            Settings::<Plant<M>, BYTES>::new(self.boards() as u8, CanConfig::standard(0x680, self.bit_rate), HEALTH)
-                .with_bus_load(10)
-                .with_inputs(self.inputs().leak())
-                .with_outputs(Vec::from_iter(self.output().into_iter().chain(self.added.outputs())).leak())
-                .with_pins(Vec::from_iter(self.added.loads().map(Load::pin)).leak())
+            Settings::<S, BYTES>::new(self.boards as u8, CanConfig::standard(0x680, self.bit_rate), HEALTH)
+                .with_bus_load(20)
+                .with_inputs(Vec::from_iter(self.sensors.iter().map(|sensor| self.input(*sensor))).leak())
+                .with_outputs(Vec::from_iter(self.outputs().into_iter().flatten()).leak())
+                .with_pins(Vec::from_iter(self.loads().map(|load| load.pin)).leak())
                 .with_commands(leak(commands))
-                .with_stop_command(&Command::Switch(false))
+                .with_stop_command(&Command::Stop)
                 .with_release(self.release);
-        if self.switch == Switch::Keypad {
-            settings = settings
-                .with_repeat_filter(|plant, command| matches!(command, Command::Key(key) if *key == plant.pump.is_on));
+        if let Switch::Keypad(_) = self.switch {
+            settings = settings.with_repeat_filter(|plant, command| *command == Command::Key(plant.pump().key));
         }
-        if self.added.horn.is_some() {
-            settings = settings.with_timers(&[|plant| plant.pump.horn_end]);
+        if self.horn.is_some() {
+            settings = settings.with_timers(leak([(|plant: &S| plant.pump().horn_end) as fn(&S) -> _]));
         }
         if self.buses == 2 {
             settings = settings.with_second_bus(CanConfig::standard(0x640, 500_000));
         }
         if self.has_witness {
-            settings = settings.with_witness(0xC01D);
+            settings = settings.with_witness(MACHINE_ID);
+        }
+        if self.has_key {
+            settings = settings.with_key(KEY);
         }
         self.timeout.map_or(settings, |timeout| settings.with_election_timeout(timeout))
     }
-
-    pub(super) fn control<M: Meter>(self, views: &Views) -> impl FnMut(&mut Cycle<'_, Plant<M>>) + Clone + use<M> {
-        let (mut gpio, mut rest_end) = (Gpio { views: Rc::clone(views), board: None }, Instant(0));
-        let mut pulse_due = Instant(0);
-        move |cycle| {
-            let pump = &cycle.state().pump;
-            if let Switch::Selector(on) = self.switch
-                && (cycle.data(self.selector())[0] == on) != pump.is_on
-            {
-                cycle.submit(Command::Switch(!pump.is_on));
-            }
-            let runs = cycle.is_active() && pump.is_on;
-            if !runs {
-                rest_end = cycle.now() + self.rest;
-            } else if cycle.now() >= rest_end && self.added.wiring.has_pins() {
-                cycle.drive_pin();
-            }
-            self.output().into_iter().for_each(|output| cycle.set(output, &[pump.is_on.into()]));
-
-            let board = *gpio.board.insert(cycle.board().into());
-            let view = &mut gpio.views.borrow_mut()[board];
-            self.added.control(cycle, view, &mut pulse_due);
-            (view.calls, view.heats) = (view.calls + 1, runs);
-            if std::mem::replace(&mut view.applied, cycle.status().applied) != view.applied {
-                view.pump.clone_from(pump);
-            }
-        }
-    }
 }
 
-fn decode(data: &[u8]) -> Option<Command> {
+/// Decodes the frame of any command input, and ignores the bytes after the command.
+pub(super) fn decode(data: &[u8]) -> Option<Command> {
     postcard::from_bytes(data).ok()
 }
