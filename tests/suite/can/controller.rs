@@ -20,6 +20,7 @@ mod late_outputs;
 mod long_frames;
 mod missing_inputs;
 mod mistakes;
+mod no_false_stop;
 mod outputs;
 mod own_frames;
 mod pins;
