@@ -16,7 +16,7 @@ pub mod controller {
     pub use crate::controller::binding::{Binding, BoundNode, CommandBinding, MaintenanceBinding, OutgoingFrame};
     pub use crate::controller::commands::{
         CommandLedger, CommandQueue, EncodedCommand, FrameDecoder, LedgerState, NoCommand, PendingFrame, QueueCounters,
-        QueuedFrame, StopCause, Turn, forward_commands, is_decision_over, report_oversized_command,
+        QueuedFrame, SlotTurn, StopCause, forward_commands, is_decision_over, report_oversized_command,
     };
     pub use crate::controller::cycle::{ControllerState, report_failure, step};
     pub use crate::controller::error_code::ErrorCode;

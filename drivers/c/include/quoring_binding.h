@@ -77,6 +77,7 @@ typedef struct {
     void *inputs, *command_inputs, *outputs, *pins, *timers, *commands;
     quoring_queue_t *queue;
     const void *queue_code, *timer_code, *service_code;
+    void *binding;
     const void *stop_command; /* or NULL */
     size_t stop_size;
     uint32_t health_id;

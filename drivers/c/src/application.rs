@@ -6,7 +6,6 @@ use quoring::parts::Raft;
 use quoring::plain::{PlainEntry, StateMachine, StateRefused};
 use quoring::state::{CommandContext, RESPONSE_LIMIT, Response};
 
-use crate::controller::BindingPointer;
 use crate::ffi::RawApp;
 use crate::node::Node;
 #[cfg(feature = "time")]
@@ -17,13 +16,17 @@ pub struct Application {
     pub raw: RawApp,
     pub after_poll: Option<AfterPoll>,
     /// The controller of the node, through which each entry is applied.
-    pub controller: Cell<Option<(ApplyFunction, BindingPointer)>>,
+    pub controller: Cell<Option<&'static dyn ApplyHook>>,
     pub entry: Cell<RawEntry>,
     #[cfg(feature = "time")]
     pub timer: Timer,
 }
 
-pub type ApplyFunction = fn(BindingPointer, &Application, &PlainEntry<'_>, &Raft<'_>) -> Response;
+/// A controller, which must see the entries.
+pub trait ApplyHook {
+    /// Lets `app` apply an entry.
+    fn apply(&self, app: &Application, entry: &PlainEntry<'_>, raft: &Raft<'_>) -> Response;
+}
 
 /// The work of an addition after each poll.
 pub type AfterPoll = fn(&mut Node, &Application);

@@ -50,6 +50,8 @@ pub struct Parts {
     queue: Cell<Option<&'static QueueCode>>,
     timers: Cell<Option<&'static TimerCode>>,
     maintenance: Cell<Option<&'static MaintenanceCode>>,
+    /// The way from the node back to the program.
+    binding: Cell<BindingPointer>,
 }
 
 /// `quoring_reason_t`

@@ -1,10 +1,8 @@
 //! The path of a command into the log. Each one is obeyed, or the product's stop command is.
 //!
-//! | a command of | goes through | and is lost if |
-//! |---|---|---|
-//! | a command input | the `ledger` of each board, and the leader's log | no leader appends it in time |
-//! | `control` | the leader's log, as one of its `decisions` | the term ends; the successor decides again |
-//! | a `Handle` or `submit_local` | the board's session | it gets no reply |
+//! - The frame of a command input waits in the `ledger` of each board, and the leader appends it.
+//! - `control` appends its `decisions` to the log of the leader. A successor decides again.
+//! - The command of a `Handle` or of `submit_local` goes through the board's session.
 //!
 //! A board that finds a lost frame or misses a reply owes the `stop`.
 
@@ -18,7 +16,7 @@ mod stop;
 use quoring_core::Duration;
 
 pub(super) use self::decisions::Decisions;
-pub use self::decisions::{Turn, is_decision_over};
+pub use self::decisions::{SlotTurn, is_decision_over};
 pub use self::forward::forward_commands;
 pub use self::ledger::{CommandLedger, EncodedCommand, FrameDecoder, LedgerState, NoCommand};
 pub use self::queue::{CommandQueue, PendingFrame, QueueCounters, QueuedFrame};

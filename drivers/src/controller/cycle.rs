@@ -1,7 +1,7 @@
 //! The order of a control cycle.
 //!
 //! ```text
-//! checks -> health -> poll the node -> commands -> control -> gate -> frames -> pins -> maintenance
+//! checks -> health -> poll -> commands -> control -> gate -> frames -> pins -> maintenance
 //! ```
 //!
 //! The node gets the board's health before it is polled, so that no lease is extended while inputs

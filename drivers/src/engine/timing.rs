@@ -109,7 +109,7 @@ impl NodeTiming {
         Duration(config.takeover_bound(self.round_trip, write).0.saturating_add(erases.0))
     }
 
-    /// Returns by how much the commands that wait in a failover lengthen that gap: for their commit,
+    /// Returns how much longer that gap is if commands wait in a failover: for their commit,
     /// and for the report of a standby that it has applied them.
     #[cfg(feature = "controller")]
     pub(crate) fn gate_delay(&self) -> Duration {

@@ -4,7 +4,7 @@ use core::iter;
 use core::task::Poll;
 
 use quoring::parts::EntryId;
-use quoring::parts::controller::{Binding, ControllerState, Turn, is_decision_over, report_oversized_command};
+use quoring::parts::controller::{Binding, ControllerState, SlotTurn, is_decision_over, report_oversized_command};
 use quoring::plain::Request;
 use quoring::state::Response;
 
@@ -22,7 +22,7 @@ pub type CommandSlot = RawCommand<CommandState>;
 #[derive(Clone, Copy)]
 pub struct CommandState {
     stage: CommandStage,
-    turn: Turn,
+    turn: SlotTurn,
 }
 
 #[derive(Clone, Copy)]

@@ -12,8 +12,8 @@ use quoring::status::Cause;
 use quoring::transport::redundant::{LinkStatus, Side};
 use quoring::{Instant, OutputLease};
 
-use super::{BindingPointer, CBinding, commands, declarations};
-use crate::application::Application;
+use super::{CBinding, Tables, commands, declarations};
+use crate::application::{Application, ApplyHook};
 use crate::code::Code;
 use crate::devices::{BoardClock, Store};
 use crate::ffi::{FD, RawCanFrame};
@@ -41,7 +41,8 @@ impl Binding<'static> for CBinding {
         let result = start.run(&mut node, board, config);
         self.raw().node = node;
         if let Ok(node) = node.get() {
-            node.app.controller.set(Some((apply, self.pointer)));
+            self.tables.parts.binding.set(self.pointer);
+            node.app.controller.set(Some(self.tables));
         }
         Ok(result.check()?)
     }
@@ -184,15 +185,21 @@ fn bus_status(binding: &mut CBinding, bus: u8) -> Option<LinkStatus> {
     binding.with_node(|node, _| node.link().two_links().map(|links| links.status(side)))?
 }
 
-/// Applies an entry, and shows it to the ledger and the command slots.
-fn apply(raw: BindingPointer, mut app: &Application, entry: &PlainEntry<'_>, raft: &Raft<'_>) -> Response {
-    let Ok(mut binding) = CBinding::new(raw) else { return app.apply(entry) };
-    if let Some(code) = binding.tables.parts.queue.get() {
-        (code.note_entry)(&mut binding, raft, entry);
+impl ApplyHook for Tables {
+    /// Shows the entry to the ledger, and its response to the command slots.
+    fn apply(&self, mut app: &Application, entry: &PlainEntry<'_>, raft: &Raft<'_>) -> Response {
+        let Ok(mut binding) = CBinding::new(self.parts.binding.get()) else { return app.apply(entry) };
+        if let Some(code) = binding.tables.parts.queue.get() {
+            (code.note_entry)(&mut binding, raft, entry);
+        }
+        let response = app.apply(entry);
+        commands::note_applied(
+            binding.tables,
+            EntryId { term: entry.term(), index: entry.context().index() },
+            &response,
+        );
+        response
     }
-    let response = app.apply(entry);
-    commands::note_applied(binding.tables, EntryId { term: entry.term(), index: entry.context().index() }, &response);
-    response
 }
 
 impl From<Code> for ErrorCode {

@@ -45,7 +45,7 @@ impl Decisions {
 /// Lets the commands that share a slot take turns, in the order in which `control` submits them.
 /// Otherwise the first one would always get the slot again. It starts as zeros.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Turn {
+pub struct SlotTurn {
     /// The place of the slot's last command among the submissions of its cycle.
     place: u16,
     /// Which submissions have waited for the slot in this cycle, and in the last one.
@@ -63,7 +63,7 @@ enum Waiters {
     Later,
 }
 
-impl Turn {
+impl SlotTurn {
     /// Prepares a call of `control`.
     pub fn begin_cycle(&mut self) {
         self.kept_for = take(&mut self.waiting);
@@ -101,8 +101,8 @@ impl ControllerState {
     }
 
     /// Notes that the submission at this place has got a slot.
-    pub fn grant_turn(&mut self, turn: &mut Turn, place: u16) {
-        *turn = Turn { place, ..Turn::default() };
+    pub fn grant_turn(&mut self, turn: &mut SlotTurn, place: u16) {
+        *turn = SlotTurn { place, ..SlotTurn::default() };
         self.decisions.has_served = true;
     }
 

@@ -3,16 +3,22 @@
 //! Frames have no numbers. So all boards queue each one, and compare the commands with the log.
 //! Only the leader appends a frame, and only to its own log.
 //!
-//! | rule | without it |
-//! |---|---|
-//! | A frame stays until an equal entry is applied. One entry confirms one frame. | A failover loses it. |
-//! | That entry is not from before the frame's term, nor was it in the log at the start. | The replay of an old STOP confirms a new one. |
-//! | Only a leader that has applied all inherited entries appends. | A frame is applied twice. |
-//! | Another leader's frame or stop overtakes the frames before its match, or all without one. So do a snapshot and the expiry. No leader appends an overtaken frame. | A START is replayed after a later STOP. |
-//! | A frame is lost if it has expired, and a read that began after that shows no entry. | An unplugged standby stops the machine on its return. |
-//! | A full ledger only counts its oldest frame. An entry without a match confirms such a frame. | A burst either loses a STOP or stops the machine. |
-//! | After a start or a snapshot, a standby drops its frames if its leader drives without having waited for it. | A restarted standby stops the machine. |
-//! | The repeat filter sees the oldest frame before each entry, and when the board has caught up. | A keypad's repeat counts as lost, once another command has changed the state. |
+//! 1. A frame stays until an equal entry is applied, or a failover would lose it. One entry
+//!    confirms one frame.
+//! 2. That entry is not from before the frame's term, nor was it in the log at the start. Otherwise
+//!    the replay of an old STOP would confirm a new one.
+//! 3. Only a leader that has applied all inherited entries appends, or a frame is applied twice.
+//! 4. Another leader's frame or stop *overtakes* the frames before its match, or all without one.
+//!    So do a snapshot and the expiry. No leader appends an overtaken frame, or a START could be
+//!    replayed after a later STOP.
+//! 5. A frame is lost if it has expired, and a read that began after that shows no entry. Without
+//!    the read, an unplugged standby would stop the machine on its return.
+//! 6. A full ledger only counts its oldest frame, and an entry without a match confirms such a
+//!    frame. Otherwise a burst would either lose a STOP or stop the machine.
+//! 7. After a start or a snapshot, a standby drops its frames if its leader drives. It may never
+//!    see their entries.
+//! 8. The repeat filter sees the oldest frame before each entry, and when the board has caught up.
+//!    Otherwise a keypad's repeat would count as lost, once another command has changed the state.
 //!
 //! This file applies the rules for an entry, `admission` those for a new frame, and `forward` those
 //! of each cycle.
@@ -125,8 +131,8 @@ pub struct LedgerState {
     pub(in crate::controller) has_early_frames: bool,
 }
 
-/// The frames for which there was no space. They are due in batches, so that a lasting backlog is no
-/// loss while each frame is applied in time.
+/// The frames for which there was no space. They are due in batches, so that a lasting backlog is
+/// no loss while each frame is applied in time.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ForgottenFrames {
     pub(super) count: u32,

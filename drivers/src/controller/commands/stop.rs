@@ -1,7 +1,7 @@
 //! The stop command, which a board owes when it cannot be sure that all commands were obeyed.
 //!
-//! The board does not drive while it owes the stop, and submits it until it sees it applied. It goes
-//! through the board's session, so it follows the board's earlier commands, and never expires.
+//! The board does not drive while it owes the stop, and submits it until it sees it applied. It
+//! goes through the board's session, so it follows the board's earlier commands, and never expires.
 
 use core::ffi::CStr;
 use core::fmt;

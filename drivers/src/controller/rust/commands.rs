@@ -41,9 +41,9 @@ impl<C> CommandInput<C> {
         Self { input: Input::of_kind(InputKind::Command, FrameAddress::of(id), min_size, Duration::ZERO), decode }
     }
 
-    /// Sets how long a frame waits for a leader before it is lost. By default, that is a little more
-    /// than [the longest gap](super::Controller::longest_gap), and at least 600 ms. Only an input
-    /// that [may be lost](Self::may_be_lost) can have less than that gap.
+    /// Sets how long a frame waits for a leader before it is lost. By default, that is a little
+    /// more than [the longest gap](super::Controller::longest_gap), and at least 600 ms. Only an
+    /// input that [may be lost](Self::may_be_lost) can have less than that gap.
     #[must_use]
     pub const fn within(mut self, time: Duration) -> Self {
         self.input.timeout = time;

@@ -227,8 +227,8 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     }
 
     /// Submits a decision: a command that follows from the state and the inputs. Returns whether it
-    /// was submitted. **Call it in each cycle while the state is not what you want**, whether or not
-    /// the board is [active](Self::is_active): a new leader decides before it drives.
+    /// was submitted. **Call it in each cycle while the state is not what you want**, whether or
+    /// not the board is [active](Self::is_active): a new leader decides before it drives.
     ///
     /// Only the leader decides, so on a standby this returns `false`. A decision takes effect at
     /// most once, even if it is a step such as "add 1". After a failover, the successor decides

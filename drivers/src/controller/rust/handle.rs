@@ -140,7 +140,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
         let expiry = shared.checks.command_expiry();
         abandoned.take_if(|request| shared.forwarded_result(node, *request).is_ready());
         handle.command.finish(|request, begin| match shared.forwarded_result(node, request) {
-            // Without a quorum, the node cannot learn what has become of a command that has left it.
+            // Without a quorum, the node cannot learn the fate of a command that has left it.
             Poll::Pending if now >= begin + expiry + shared.checks.commit_time() => {
                 *abandoned = Some(request);
                 shared.note_unanswered();

@@ -208,8 +208,8 @@ impl<'a, S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const 
     }
 
     /// Returns the worst-case failover time: the output gap after the active board fails, if
-    /// nothing else fails, no frame is lost and the standbys are up to date. With command inputs, it
-    /// includes one commit of the frames that wait. Most failovers take little more than the
+    /// nothing else fails, no frame is lost and the standbys are up to date. With command inputs,
+    /// it includes one commit of the frames that wait. Most failovers take little more than the
     /// election timeout. The loss of [one of two buses](Settings::with_second_bus) can take longer.
     pub const fn longest_gap(&self) -> Duration {
         self.shared.checks.settings.longest_gap

@@ -6,7 +6,7 @@ use core::task::Poll;
 use quoring_core::{EntryId, Lost, Refused, RequestId, Response};
 use quoring_ports::{Clock, Link, PolledStore};
 
-use crate::parts::controller::{ControllerState, EncodedCommand, Turn, is_decision_over};
+use crate::parts::controller::{ControllerState, EncodedCommand, SlotTurn, is_decision_over};
 use crate::plain::{PlainNode, Request};
 use crate::typed::{Error, Replica, TypedState};
 
@@ -34,7 +34,7 @@ struct SubmissionSlot<C> {
     /// That of its last command.
     variant: Option<Discriminant<C>>,
     stage: SubmissionStage,
-    turn: Turn,
+    turn: SlotTurn,
 }
 
 #[derive(Clone, Copy)]
@@ -55,7 +55,7 @@ pub(super) const fn is_oversized(error: Error) -> bool {
 
 impl<C> Submissions<C> {
     pub(super) fn new() -> Self {
-        let free = |_| SubmissionSlot { variant: None, stage: SubmissionStage::Free, turn: Turn::default() };
+        let free = |_| SubmissionSlot { variant: None, stage: SubmissionStage::Free, turn: SlotTurn::default() };
         Self { slots: core::array::from_fn(free), has_oversized: false }
     }
 

@@ -163,9 +163,11 @@ fn no_older_frame_follows_the_stop_for_an_overrun() {
     machine.allow_flash_wear();
     // The STOP in the middle of a burst is lost if the burst meets an erase.
     for round in 0..200 {
-        machine.run_for(ms(round % 13));
-        [1, 1, 1, 0].into_iter().for_each(|is_on| machine.send(SWITCH, &[is_on]));
-        (0..4).for_each(|_| machine.send(DOSE, &[0]));
+        let switches = [1, 1, 1, 1, 0].map(|is_on| (SWITCH, is_on));
+        for (id, data) in switches.into_iter().chain([(DOSE, 0); 4]) {
+            machine.send(id, &[data]);
+            machine.run_for(ms(3 + round % 5));
+        }
         machine.run_for(ms(900));
         assert!(!machine.is_pin_on(), "round {round}: {machine}");
         if stops(&machine).contains(&StopCause::Overrun) {

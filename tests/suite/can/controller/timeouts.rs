@@ -223,7 +223,11 @@ fn a_failover_waits_for_no_snapshot_and_ends_within_the_longest_gap_after_restar
         let (applied, erased) = (statuses().map(|status| status.applied), erases());
         failover(machine, active);
         // A snapshot from before the failure may still finish, after the erase of a log page.
-        assert!(statuses().iter().zip(applied).all(|(status, applied)| status.snapshot <= applied));
+        assert!(
+            statuses().iter().zip(applied).all(|(status, applied)| status.snapshot <= applied),
+            "{round}: {:?} {applied:?}",
+            statuses()
+        );
         assert!(machine.now() - start <= machine.longest_gap(), "{:?}", machine.now() - start);
         elections_with_erase += usize::from(erases() != erased);
         machine.restore_power(active);
@@ -264,9 +268,11 @@ fn a_command_frame_outlasts_a_failover_that_takes_several_short_timeouts() {
 /// Each erase loses frames, so the link backs off, and then retransmits in full.
 #[test]
 fn retransmissions_after_erases_do_not_delay_the_lease_renewal() {
+    // With the long timeout or the key, the retransmissions are too slow for this rate.
     let plain = derived(3, BUS).with_release(ms(80));
-    // With the long timeout, the retransmissions are too slow for this rate.
-    for settings in [plain, plain.with_election_timeout(TIMEOUT).without_stop_command(), plain.with_key(KEY)] {
+    for settings in
+        [plain, plain.with_election_timeout(TIMEOUT).without_stop_command(), plain.with_key(KEY).without_stop_command()]
+    {
         // With the key, seed 10 queues a follower's confirmation behind responses in full.
         for seed in (0..20).filter(|seed| short_or_full([0, 1, 10].contains(seed), true)) {
             let (machine, _) = running_with(settings, seed);

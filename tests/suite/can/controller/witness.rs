@@ -168,7 +168,7 @@ fn a_leader_with_the_vote_of_the_witness_releases_the_output_if_it_hears_nothing
     assert_stays(&machine, TIMEOUT.times(5), || machine.is_pin_on());
     machine.unplug(active);
     assert!(machine.run_until(|| !machine.is_pin_on()) < TIMEOUT.times(3));
-    assert!(matches!(reason(&machine, active), Some(Reason::MissingInput(_))), "{machine}");
+    assert!(matches!(reason(&machine, active), Some(Reason::CommandBus(_))), "{machine}");
     machine.plug(active);
     machine.restore_power(WITNESS);
     machine.run_until(|| machine.is_pin_on());

@@ -73,13 +73,13 @@ fn a_marginal_board_gets_the_output_back_only_a_few_times() {
 fn a_successor_that_becomes_unhealthy_prolongs_a_handover() {
     let variant = Variant { boards: 5, ..Variant::PLAIN };
     let machine = variant.start();
-    let old = machine.active().unwrap();
-    let scenario = || {
+    let hand_over = |delay| {
+        let old = machine.active().unwrap();
         machine.request_handover(old);
-        machine.run_for(ms(70));
+        machine.run_for(ms(delay));
         machine.inject(FieldFault::MissingInputs((old + 1) % 5), ms(3000));
         machine.run_for(ms(5000));
     };
-    assert_found(&["rule B is broken"], || _ = machine.check_availability(scenario));
+    assert_found(&["rule B is broken"], || _ = machine.check_availability(|| (10..120).step_by(5).for_each(hand_over)));
     variant.assert_outputs_return(&machine);
 }
