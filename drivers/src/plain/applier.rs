@@ -8,6 +8,7 @@ use quoring_ring::Expected;
 
 use super::store::StoreUser;
 use super::{PIECE, PlainEntry, PlainNode, SnapshotContext, StateMachine};
+use crate::engine::FrontEnd;
 use crate::engine::applier::{Applier, ApplierNeed, RestoreError, Restoring, SaveError, Saving, UpdateError};
 
 /// The snapshot that the applier is copying. `offset` counts the bytes of the application's state.
@@ -74,7 +75,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
             Some(ApplierNeed::Apply) => {
                 #[cfg(feature = "typed")]
                 applier.check_command(front, state.known_commands()).map_err(UpdateError::Halted)?;
-                let response = apply(state, &PlainEntry::new(applier), &front.raft);
+                let response = front.with_core(|raft| apply(state, &PlainEntry::new(applier), raft));
                 applier.finish(front, &response);
                 #[cfg(feature = "digests")]
                 if let Some(mut digest) = applier.begin_digest(&front.common) {

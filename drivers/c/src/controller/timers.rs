@@ -16,6 +16,7 @@ use crate::timer::deadline_at;
 #[derive(Clone, Copy)]
 #[repr(u8)]
 pub enum TimerState {
+    #[expect(dead_code, reason = "the caller's zeros are this variant")]
     New = 0,
     #[cfg(feature = "time")]
     Following(LocalTimer),
