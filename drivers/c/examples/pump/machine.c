@@ -60,11 +60,26 @@ static void hear_in_panel(void *context, const quoring_can_frame_t *frame, uint8
 
 /* ---- The machine ----------------------------------------------------------------------------- */
 
+static size_t (*apply_of_pump)(void *context, const void *command, size_t size, uint8_t *response);
+
+/* Counts each stop once, although all boards apply it, and again after a restart. */
+static size_t apply_and_count_stops(void *context, const void *command, size_t size, uint8_t *response)
+{
+    uint64_t index = quoring_entry(quoring_controller_node())->index;
+    if (size == 2 && ((const uint8_t *)command)[1] == STOP && index > machine.last_stop) {
+        machine.stops++;
+        machine.last_stop = index;
+    }
+    return apply_of_pump(context, command, size, response);
+}
+
 static void boot(void *context, uint8_t id, uint8_t firmware, quoring_config_t *config)
 {
     (void)context, (void)id, (void)firmware;
     machine.power_ons++;
     pump_configure(config);
+    apply_of_pump = config->app.apply;
+    config->app.apply = apply_and_count_stops;
 }
 
 quoring_rig_t *machine_new(uint64_t seed)

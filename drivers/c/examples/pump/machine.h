@@ -26,6 +26,8 @@ typedef struct {
     uint8_t status[STATUS_SIZE]; /* on the display */
 
     unsigned power_ons; /* of boards */
+    unsigned stops;     /* applied STOP commands, of the panel or the controller */
+    uint64_t last_stop; /* its log index */
 } machine_t;
 
 extern machine_t machine;

@@ -220,7 +220,9 @@ static void test_the_rescue(void)
     run(SECOND);
     hold(2, QUORING_BEGIN);
     run(20 * SECOND);
-    expect(machine.running == 2 && is_whole(), "BEGIN on the last board rescues the machine, and the spares join");
+    expect(!machine.running && is_whole(), "BEGIN on the last board rescues the machine, and the spares join");
+    press(START);
+    expect(machine.running == 2, "after a rescue, the pump waits for START");
     check(quoring_rig_finish(rig));
 }
 
@@ -261,16 +263,24 @@ static void test_two_links(void)
 }
 #endif
 
-/* The operator presses SWAP four times a second. Returns the highest press count on any board. */
+/* The operator presses SWAP four times a second. Returns the highest count of them on any board. */
 static uint32_t operate(uint64_t us, uint32_t faults)
 {
     uint32_t most = 0;
     for (uint64_t end = quoring_rig_time_us(rig) + us; quoring_rig_time_us(rig) < end;) {
         touch(SWAP);
         check(quoring_rig_run(rig, SECOND / 4, faults));
-        for (uint8_t id = 0; id < NODES; id++) most = presses_on(id) > most ? presses_on(id) : most;
+        for (uint8_t id = 0; id < NODES; id++) most = presses_on(id) > most + machine.stops ? presses_on(id) - machine.stops : most;
     }
     return most;
+}
+
+/* If a press is lost, the controller stops the pump. */
+static void start_after_a_stop(void)
+{
+    if (machine.stops == 0) return;
+    check(machine.running ? "the pump stays off after a stop" : NULL);
+    press(START);
 }
 
 static void test_power_cuts(unsigned cuts)
@@ -282,11 +292,13 @@ static void test_power_cuts(unsigned cuts)
         shown = most > shown ? most : shown;
     }
     check(quoring_rig_finish(rig));
-    uint32_t presses = presses_on(0);
+    uint32_t presses = presses_on(0) - machine.stops;
     check(shown > cuts / 2 ? NULL : "presses count between the power cuts, if there are ten or more");
     check(presses >= shown && presses <= machine.sent_keys ? NULL : "no press is undone, and none counts twice");
+    start_after_a_stop();
     check(machine.running == (presses % 2 ? 1 : 2) ? NULL : "each SWAP changes the duty pump");
-    printf("%u of %u presses have counted, through %u power cuts\n", (unsigned)presses, machine.sent_keys, machine.power_ons - 2 * NODES);
+    printf("%u of %u presses have counted, through %u power cuts and %u stops\n", (unsigned)presses, machine.sent_keys,
+           machine.power_ons - 2 * NODES, machine.stops);
 }
 
 static void test_with_faults(uint64_t seed)
@@ -294,6 +306,7 @@ static void test_with_faults(uint64_t seed)
     commission(seed);
     operate(60 * SECOND, QUORING_FAULT_MACHINE);
     check(quoring_rig_finish(rig));
+    start_after_a_stop();
     check(machine.running ? NULL : "a pump runs again after the faults");
 }
 
