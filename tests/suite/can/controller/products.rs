@@ -25,7 +25,7 @@ use quoring_kit::{Random, ms, short_or_full};
 
 use self::bench::Bench;
 use self::firmware::Release;
-use self::product::{Product, Switch};
+use self::product::Product;
 use self::steps::FULL_LOG;
 use self::tally::Tally;
 use super::selected_seeds;
@@ -38,9 +38,9 @@ fn draw(seed: u64) -> Product {
 
 /// Returns a running machine with a panel, a pin and three boards.
 fn basic(seed: u64) -> Bench {
-    let is_basic = |it: &Product| it.switch == Switch::Panel && it.pump.is_some() && it.boards == 3;
+    let is_basic = |it: &Product| it.pump.is_some() && it.boards == 3;
     let product = (100 * seed..).map(draw).find(is_basic).expect("the seeds do not end");
-    let mut bench = Bench::new(product, seed, false);
+    let mut bench = Bench::new(product.simplified(), seed, false);
     bench.commission();
     bench
 }

@@ -228,6 +228,7 @@ impl Bench {
 
     pub(super) fn install(&mut self, board: usize) {
         self.installed[board] = self.target;
+        self.oracle().places[board].command_version = matches!(self.target, Release::Next | Release::Longer).into();
         self.note_disturbance("update", Some(board));
         self.target.install(&self.machine, board, self.product, &self.views);
     }

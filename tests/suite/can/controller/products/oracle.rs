@@ -102,6 +102,7 @@ pub(super) struct Place {
     pub(super) lost_buses: u8,
     /// When it last lost the bus of the command inputs, if that is still so.
     pub(super) deaf_since: Option<Instant>,
+    pub(super) command_version: u8,
     pub(super) runs: Vec<Run>,
     /// Whether it has a fault, and when the test last did something to it.
     pub(super) has_fault: bool,
@@ -215,6 +216,7 @@ impl Oracle {
             Some(active) => self.follow_active(active),
             None => self.idle_at = self.now,
         }
+        self.follow_versions();
         self.check_deadlines();
         self.update_doubts();
     }

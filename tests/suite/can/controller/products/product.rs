@@ -154,6 +154,15 @@ impl Product {
         }
     }
 
+    /// Returns the same product with only one bus, the pump's pin, and a panel.
+    pub(super) fn simplified(self) -> Self {
+        let (buses, command_bus, sensors, switch) = (1, 0, Vec::new(), Switch::Panel);
+        let (fan, horn, drive, counter, display) = Default::default();
+        let [has_key, has_pulses, has_overlap, has_status] = [false; 4];
+        let plain = Self { buses, command_bus, sensors, switch, fan, horn, drive, counter, display, ..self };
+        Self { has_key, has_pulses, has_overlap, has_status, ..plain }
+    }
+
     /// Returns the number of boards, with the witness.
     pub(super) fn nodes(&self) -> usize {
         self.boards + usize::from(self.has_witness)

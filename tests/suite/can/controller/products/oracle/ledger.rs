@@ -117,8 +117,14 @@ impl Ledger {
 
     /// Ends the duty of a board for all frames that it has heard.
     pub(super) fn release(&mut self, board: usize) {
-        let first = std::mem::replace(&mut self.released[board], self.frames.len());
-        self.frames[first..].iter_mut().for_each(|frame| frame.keepers.remove(board));
+        self.release_before(board, Instant(u64::MAX));
+    }
+
+    pub(super) fn release_before(&mut self, board: usize, time: Instant) {
+        for frame in self.frames[self.released[board]..].iter_mut().take_while(|frame| frame.time < time) {
+            frame.keepers.remove(board);
+            self.released[board] += 1;
+        }
     }
 
     /// Notes that a board has lost its RAM.

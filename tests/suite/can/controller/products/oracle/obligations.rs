@@ -1,10 +1,10 @@
 //! Obeyed or stopped, and no start after a STOP. The oracle does not know which commands switch
 //! something off, so each frame counts as a STOP.
 //!
-//! **Limit:** a frame is lost if every board that heard it loses power before it commits, or
-//! returns only after another board drives again. So a board stops being a frame's keeper when its
-//! program ends, and when another board is active while it is *away*: from a start or a snapshot
-//! until it has caught up.
+//! **Limit:** a frame is lost if every board that has heard it loses power before it commits, or
+//! restarts or catches up from a snapshot while another board drives. So a board stops being a
+//! frame's keeper when its program ends, and when another board is active while it is *away*: from
+//! a start or a snapshot until it has caught up.
 
 use quoring::testing::NodeView;
 use quoring::{Duration, Instant, Status};
@@ -98,6 +98,18 @@ impl Oracle {
     pub(super) fn quorum_since(&self, board: usize) -> Option<Instant> {
         let since = self.boards[board].following_since?.max(self.disturbed_at);
         Some(if self.can_commit { since } else { since.max(self.idle_at) + LONG_WAIT })
+    }
+
+    /// **Limit:** while the leader runs another command version, only the leader finds a lost
+    /// frame. A standby still keeps its recent frames, for a failover.
+    pub(super) fn follow_versions(&mut self) {
+        let old = self.now.saturating_sub(Duration(self.times.expiry.0 / 2));
+        for board in 0..self.product.boards {
+            let leader = self.status(board).and_then(|status| status.leader).map(|id| usize::from(id.get()));
+            if leader.is_some_and(|leader| self.places[leader].command_version != self.places[board].command_version) {
+                self.ledger.release_before(board, old);
+            }
+        }
     }
 
     /// Checks that no frame waits for longer than it takes to find it lost.
