@@ -102,7 +102,7 @@ impl Program {
     fn read(&self, cycle: &mut Cycle<'_, impl HasPump>, view: &mut View, sensor: Sensor) {
         let (input, pump) = (self.product.input(sensor), cycle.state().pump());
         if sensor == Sensor::Level && !self.product.guards_level && cycle.data(input)[0] < 20 {
-            cycle.submit(Command::Alarm);
+            _ = cycle.submit(Command::Alarm) || cycle.submit_local(Command::Alarm);
         }
         view.has_input[sensor as usize] = !cycle.is_missing(input);
         if !view.has_input[sensor as usize] {

@@ -24,7 +24,8 @@ const STEPS: &[Step] = &[
     ("one fault amid commands", 8, Bench::disturb_calm_commands),
     ("outage amid commands", 4, Bench::interrupt_commands),
     ("heal", 2, Bench::heal),
-    ("notes", 2, Bench::fill_log),
+    ("notes", 1, Bench::fill_log),
+    ("absence amid notes", 1, Bench::leave_behind),
     ("interval", 1, Bench::set_interval),
     ("history", 1, Bench::resize_history),
     ("update", 4, Bench::update),
@@ -153,6 +154,17 @@ impl Bench {
     fn fill_log(&mut self) {
         let count = pick(&mut self.random, &[20, 100, FULL_LOG]);
         self.send_notes(count);
+    }
+
+    /// A board returns amid a stream of frames, and must catch up from a snapshot.
+    fn leave_behind(&mut self) {
+        self.settle();
+        let board = self.any_board();
+        let fault = pick(&mut self.random, &[Fault::Off(board), Fault::Unplugged(board)]);
+        self.inject(fault);
+        self.send_notes(FULL_LOG * 2 / 3);
+        self.heal();
+        self.send_notes(20);
     }
 
     fn set_interval(&mut self) {
