@@ -76,8 +76,9 @@ struct BoardRecord {
     away_until: Instant,
     /// Why it may owe a stop, and when that last happened.
     doubt: Option<(Doubt, Instant)>,
-    /// The cause of a stop in its last report.
+    /// The cause of a stop in its last report, and when that has changed.
     reported_stop: Option<StopCause>,
+    reported_at: Option<Instant>,
     /// A call of its handle that has ended without a reply, and when that began.
     unanswered: Option<(Command, Instant)>,
     /// The newest command frame that it has heard.
@@ -282,6 +283,9 @@ impl Oracle {
             }
             self.newest = (view.applied, view.pump.clone());
             self.ledger.settle_repeats(view.pump.key);
+        }
+        if is_active && self.boards[board].reported_at.is_some_and(|time| self.stopped_at < time && time < self.now) {
+            self.fail("owed stop", format_args!("board {board} is active before the stop that it reports"));
         }
         if std::mem::replace(&mut self.boards[board].is_active, is_active) != is_active {
             self.log(format_args!("board {board} is active: {is_active}"));

@@ -128,6 +128,7 @@ impl Oracle {
         if let Some(cause) =
             report.stop.filter(|cause| self.boards[board].reported_stop.replace(*cause) != Some(*cause))
         {
+            self.boards[board].reported_at = Some(self.now);
             self.log(format_args!("board {board} reports a stop: {cause:?}"));
             self.tally.add("new causes in the reports", &format!("{cause:?}"), 1);
         }
