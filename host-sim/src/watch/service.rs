@@ -43,7 +43,8 @@ pub(super) fn reason_texts(reason: Reason) -> (String, String) {
             "Install firmware with a larger message size or smaller commands.",
         ),
         Reason::Stopping(cause) => {
-            let (cause, fix) = cause_and_fix(&cause.to_string(), "correct that in its firmware");
+            let text = cause.to_string();
+            let (cause, fix) = cause_and_fix(&text, "correct that in its firmware");
             return (format!("stops the machine because {cause}"), fix);
         }
         Reason::OtherMachine => (
