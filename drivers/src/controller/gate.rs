@@ -27,6 +27,9 @@ const SETTLING_EXPIRIES: u32 = 2;
 /// After an outage it may first need a snapshot.
 const SETTLING_AFTER_OUTAGE: Duration = Duration::from_millis(10_000);
 
+/// A decision can lead to the next one, as in a chain of `else if`. The gate waits for this many.
+const FOLLOW_UPS: u16 = 2;
+
 /// The state of the gate, besides its position in the core.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct GateState {
@@ -146,7 +149,7 @@ impl ControllerState {
             GateStage::Idle | GateStage::Draining => return false,
             GateStage::Drained => {
                 self.stop.mark_early();
-                (decisions.newest, decisions.waiting)
+                (decisions.newest, decisions.waiting.saturating_add(FOLLOW_UPS))
             }
             // Each command that has had to wait gets one of the next turns.
             GateStage::Deciding { goal, turns } if applied >= goal && turns > 0 && decisions.has_served => {

@@ -24,7 +24,6 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
         self.restored
     }
 
-    #[cfg(feature = "controller")]
     pub(crate) fn has_free_request(&self) -> bool {
         self.front.requests.has_free_slot()
     }

@@ -305,7 +305,7 @@ void quoring_controller_unfit(void);
 
 /* A slot for one command at a time. */
 typedef struct quoring_command {
-    uint32_t within_us; /* for quoring_controller_submit_local(), as for a command input */
+    uint32_t within_us; /* lengthens the expiry of quoring_controller_submit_local(), which is that of a command input */
 
     bool has_ended; /* for one call of `control`; the next fields then contain the outcome */
     int result;     /* QUORING_OK, or why it had no effect; QUORING_E_UNKNOWN if unsure */

@@ -37,22 +37,25 @@ enum CommandStage {
 }
 
 pub fn submit(raw: BindingPointer, slot: Option<&'static CommandSlot>, bytes: In<u8>, size: usize) -> bool {
-    let decides =
-        |node: &Node, state: &ControllerState| state.decides(node.raft()) && !state.may_have_read_missing_input();
+    let decides = |node: &Node, state: &mut ControllerState| {
+        state.may_decide(node.raft()) && !state.may_have_read_missing_input()
+    };
     request(raw, slot, size, &decides, &|node, state| {
         Ok(state.decide(node, bytes.bytes(size)?).transpose()?.map(CommandStage::Appended))
     })
 }
 
 pub fn submit_local(raw: BindingPointer, slot: Option<&'static CommandSlot>, bytes: In<u8>, size: usize) -> bool {
-    let within = slot.map(|slot| slot.within_us.get()).filter(|&time| time != 0).map(micros);
-    request(raw, slot, size, &|_, state| state.may_request(), &|node, state| {
+    let within = micros(slot.map_or(0, |slot| slot.within_us.get()));
+    request(raw, slot, size, &|node, state| state.may_request(node), &|node, state| {
+        // A shorter time would let each failover stop the machine.
+        let within = within.max(state.checks.command_expiry());
         Ok(Some(CommandStage::Forwarded(state.forward(node, bytes.bytes(size)?, within)?)))
     })
 }
 
 pub fn read(raw: BindingPointer, slot: Option<&'static CommandSlot>) -> bool {
-    request(raw, slot, 0, &|_, state| state.may_request(), &|node, state| {
+    request(raw, slot, 0, &|node, state| state.may_request(node), &|node, state| {
         let request = node.read()?;
         state.note_request();
         Ok(Some(CommandStage::Reading(request)))
@@ -67,7 +70,7 @@ fn request(
     raw: BindingPointer,
     slot: Option<&'static CommandSlot>,
     size: usize,
-    is_allowed: &dyn Fn(&Node, &ControllerState) -> bool,
+    is_allowed: &dyn Fn(&Node, &mut ControllerState) -> bool,
     make: MakeRequest<'_>,
 ) -> bool {
     let (Ok(mut binding), Some(slot)) = (CBinding::new(raw), slot) else { return false };

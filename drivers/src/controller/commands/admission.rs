@@ -61,7 +61,7 @@ impl CommandLedger<'_> {
     pub(super) fn discard(&mut self, position: usize, cause: NoCommand) {
         match cause {
             NoCommand::Ignored => {}
-            NoCommand::Refused => self.state.dropped = Some(self.queue.frame(position).input as u16),
+            NoCommand::Refused => self.state.dropped = Some(self.queue.input(position)),
             NoCommand::TooLarge => self.state.has_oversized = true,
         }
         self.queue.remove(position);
@@ -84,13 +84,13 @@ impl CommandLedger<'_> {
             deadline: state.heard_after + expiry,
             digest,
             term: state.leader.unwrap_or(NEXT_LEADER),
-            input: frame.input as u16,
             count: 1,
             appended: 0,
             may_append: !may_be_late,
             is_early: state.marks_early,
             may_be_lost,
             was_repeat: has_state && self.decoder.is_repeat(&frame),
+            is_stop: self.decoder.is_stop(raft, command.as_bytes()),
         };
         if let Some(repeated) = self.repeated_by(&new, position) {
             let old = self.queue.get(repeated);
@@ -111,8 +111,9 @@ impl CommandLedger<'_> {
     /// Returns the frame that a new one replaces, so that an idle keypad does not fill the ledger
     /// behind a waiting command. No key of that keypad has changed since.
     fn repeated_by(&self, new: &PendingFrame, position: usize) -> Option<usize> {
-        let older = (0..position).rev().map(|position| (position, self.queue.get(position)));
-        let mut repeats = older.filter(|(_, old)| old.input == new.input).take_while(|(_, old)| old.was_repeat);
+        let input = self.queue.input(position);
+        let older = (0..position).rev().filter(|&older| self.queue.input(older) == input);
+        let mut repeats = older.map(|older| (older, self.queue.get(older))).take_while(|(_, old)| old.was_repeat);
         let is_same =
             |old: &PendingFrame| (old.digest, old.may_be_lost, old.appended) == (new.digest, new.may_be_lost, 0);
         repeats.find(|(_, old)| new.was_repeat && is_same(old)).map(|(position, _)| position)
@@ -147,6 +148,7 @@ impl CommandLedger<'_> {
 }
 
 fn can_share(last: &PendingFrame, new: &PendingFrame, expiry: Duration) -> bool {
-    let key = |it: &PendingFrame| (it.digest, it.term, it.input, it.may_append, it.is_early, it.may_be_lost);
-    key(last) == key(new) && last.count < u8::MAX && (new.deadline - last.deadline).0 <= expiry.0 / SHARING_DIVISOR
+    let key = |it: &PendingFrame| (it.digest, it.term, it.may_append, it.is_early, it.may_be_lost);
+    let distance = new.deadline.0.abs_diff(last.deadline.0);
+    key(last) == key(new) && last.count < u8::MAX && distance <= expiry.0 / SHARING_DIVISOR
 }

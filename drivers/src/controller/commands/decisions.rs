@@ -12,6 +12,7 @@ use core::mem::take;
 use quoring_core::{ClientId, EntryId, Gate, LogIndex, Raft, Refused, RequestId};
 use quoring_ports::{Clock, Link, PolledStore};
 
+use super::ledger::has_caught_up;
 use crate::controller::cycle::ControllerState;
 use crate::engine::clients::is_final;
 use crate::plain::PlainNode;
@@ -113,11 +114,16 @@ impl ControllerState {
         self.has_work |= is_kept;
     }
 
-    /// Returns whether `control` decides in this cycle: it needs the state after the early frames,
-    /// and after the stop.
-    pub fn decides(&self, raft: &Raft<'_>) -> bool {
+    /// Returns whether a decision may be made now, and otherwise notes that it waits. It needs the
+    /// state after the early frames, and after any stop.
+    pub fn may_decide(&mut self, raft: &Raft<'_>) -> bool {
         let is_draining = self.ledger.has_early_frames && raft.gate() != Gate::Open;
-        raft.is_current_leader(self.now()) && !self.stop.is_owed() && !is_draining
+        let is_stopping = self.stop.is_owed() || self.ledger.has_stop_frame;
+        let may_decide = raft.is_current_leader(self.now()) && !is_stopping && !is_draining;
+        if !may_decide {
+            self.note_waiting(false);
+        }
+        may_decide
     }
 
     /// Appends a decision. Returns `None` if it has to wait for space.
@@ -145,7 +151,5 @@ impl ControllerState {
 
 /// Returns whether the node will not apply the entry of a decision, unless it has already.
 pub fn is_decision_over(raft: &Raft<'_>, entry: EntryId) -> bool {
-    raft.applied() >= entry.index
-        || raft.is_halted()
-        || raft.leads().is_some_and(|term| term != entry.term && raft.applied() > raft.last_inherited().index)
+    raft.applied() >= entry.index || raft.is_halted() || raft.term() > entry.term && has_caught_up(raft)
 }

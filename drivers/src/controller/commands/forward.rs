@@ -86,7 +86,7 @@ impl CommandLedger<'_> {
             frame.may_append &= self.now <= frame.deadline;
         });
         if has_caught_up(raft) && !node.is_restoring() {
-            self.drop_repeats(raft.term());
+            self.drop_repeats(raft.term(), raft.applied() < raft.last());
         }
     }
 
@@ -100,10 +100,11 @@ impl CommandLedger<'_> {
         while let Some(position) = self.queue.find(&|frame| frame.may_append && frame.appended < frame.count)
             && let Some(term) = node.raft().leads().filter(|_| has_caught_up(node.raft()))
         {
-            // The filter needs the state after all earlier frames.
-            let awaits_state =
-                self.decoder.has_repeat_filter() && self.queue.find(&|frame| frame.appended > 0).is_some();
-            if awaits_state || must_yield && node.raft().last().since(node.raft().applied()) >= FRAMES_AHEAD {
+            // The filter needs the state after all earlier frames, or for a STOP all commands.
+            let ahead = node.raft().last().since(node.raft().applied());
+            let is_behind = self.queue.get(position).is_stop && ahead > 0;
+            let awaits_state = is_behind || self.queue.find(&|frame| frame.appended > 0).is_some();
+            if awaits_state && self.decoder.has_repeat_filter() || must_yield && ahead >= FRAMES_AHEAD {
                 break;
             }
             // Behind a frame that waits for its loss, a repeat has not yet met the filter.
@@ -138,14 +139,14 @@ impl CommandLedger<'_> {
         self.state.read = None;
         result.ok()?;
 
-        self.drop_repeats(node.raft().term());
+        self.drop_repeats(node.raft().term(), false);
         let mut is_lost = self.state.forgotten.have_expired(begin);
         if is_lost {
             (self.state.forgotten, self.state.dropped) = (ForgottenFrames::default(), Some(0));
         }
         while let Some(position) = self.find_expired(begin) {
             let frame = self.queue.get(position);
-            self.state.dropped = Some(frame.input);
+            self.state.dropped = Some(self.queue.input(position));
             self.queue.remove(position);
             if !frame.may_be_lost {
                 is_lost = true;
@@ -187,6 +188,8 @@ impl CommandLedger<'_> {
             self.state.forgotten.count > 0 || self.queue.find(&|frame| !frame.may_be_lost && is_wanted(frame)).is_some()
         };
         (self.state.has_frames, self.state.has_early_frames) = (has_any(&|_| true), has_any(&|frame| frame.is_early));
+        self.state.has_stop_frame =
+            self.queue.find(&|frame| frame.is_stop && (!frame.was_repeat || raft.leads().is_some())).is_some();
         // A board that may not see its entries must not hold back a leader that has been there.
         self.state.has_early_frames &= !self.state.was_away || raft.leader_report().is_none();
         self.state.heard_after = self.state.heard_after.max(self.state.drained_at);

@@ -129,6 +129,8 @@ pub struct LedgerState {
     /// Whether frames that must not be lost were waiting after the last poll, and early ones.
     pub(in crate::controller) has_frames: bool,
     pub(in crate::controller) has_early_frames: bool,
+    /// Whether one of them equals the stop command.
+    pub(super) has_stop_frame: bool,
 }
 
 /// The frames for which there was no space. They are due in batches, so that a lasting backlog is
@@ -200,12 +202,15 @@ impl CommandLedger<'_> {
             return;
         }
         self.admit_frames(raft, true);
-        self.drop_repeats(term);
+        self.drop_repeats(term, entry.request().is_some());
         let is_own = self.state.leads == Some(term);
         match entry.request() {
             None => self.confirm(digest(raft, entry.command()), term, is_own),
-            Some(request) if is_own || is_decision(&request) => {}
-            Some(_) if self.queue.len() > 0 && self.decoder.is_stop(raft, entry.command()) => self.overtake_all(),
+            Some(request) if is_decision(&request) || self.queue.len() == 0 => {}
+            // A leader's later frames are in order, but those from before its lease may be older.
+            Some(_) if self.decoder.is_stop(raft, entry.command()) => {
+                self.queue.update_all(&|frame| frame.may_append &= is_own && !frame.is_early);
+            }
             Some(_) => {}
         }
     }
@@ -254,8 +259,9 @@ impl CommandLedger<'_> {
     }
 
     /// Removes the oldest frames while the state reflects them, as of an entry of this term. All
-    /// boards decide that alike, because they have applied the same frames before.
-    pub(super) fn drop_repeats(&self, term: Term) {
+    /// boards decide that alike, because they have applied the same frames before. If another
+    /// command `is_pending`, that may be a START, so a STOP stays.
+    pub(super) fn drop_repeats(&self, term: Term, is_pending: bool) {
         if self.state.forgotten.count > 0 || !self.decoder.has_repeat_filter() {
             return;
         }
@@ -264,6 +270,7 @@ impl CommandLedger<'_> {
                 && let frame = self.queue.get(position)
                 && frame.appended == 0
                 && frame.term <= term
+                && !(frame.is_stop && is_pending)
                 && self.decoder.is_repeat(&self.queue.frame(position))
             {
                 self.queue.remove(position);

@@ -80,7 +80,6 @@ pub struct PendingFrame {
     pub(super) digest: u32,
     /// The first term whose entries can confirm them.
     pub(super) term: Term,
-    pub(super) input: u16,
     pub(super) count: u8,
     /// How many of them this board has appended in the term that it leads.
     pub(super) appended: u8,
@@ -92,6 +91,8 @@ pub struct PendingFrame {
     pub(super) may_be_lost: bool,
     /// Whether the repeat filter found the command in the state when they arrived.
     pub(super) was_repeat: bool,
+    /// Whether the command equals the stop command.
+    pub(super) is_stop: bool,
 }
 
 /// A queue with its memory. Positions count from the oldest frame in the ledger.
@@ -185,10 +186,15 @@ impl<'q> CommandQueue<'q> {
         self.pending.len() - self.pending.len().div_ceil(8)
     }
 
+    /// Returns the number of a frame's command input.
+    pub(super) fn input(&self, position: usize) -> u16 {
+        u16::from_le_bytes(load(self.row(self.counter_at(position)), 0))
+    }
+
     pub(super) fn frame(&self, position: usize) -> QueuedFrame {
         let row = self.row(self.counter_at(position));
         QueuedFrame {
-            input: u16::from_le_bytes(load(row, 0)).into(),
+            input: self.input(position).into(),
             size: u8::from_le_bytes(load(row, SIZE)).into(),
             bytes: load(row, DATA),
         }

@@ -26,7 +26,7 @@ pub enum StopCause {
     /// Its CAN controller has lost a command frame, and it was the leader then or soon after.
     Overrun = 2,
     /// A command of a `Handle` or of `submit_local` has got no reply, and no other board has kept
-    /// the machine running.
+    /// the machine running. Or it was still waiting for a leader when a STOP frame arrived.
     UnansweredCommand = 3,
     /// It has rescued the machine, so its state may lack a STOP.
     Rescue = 4,
@@ -110,12 +110,12 @@ impl ControllerState {
         }
     }
 
-    /// Returns whether the product may make a request. It must not take the slot of the stop.
-    pub const fn may_request(&self) -> bool {
-        !self.stop.is_due
+    /// Returns whether the node has a slot for a request of the product. The stop comes first.
+    pub fn may_request(&self, node: &PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>) -> bool {
+        !self.stop.is_due && node.has_free_request()
     }
 
-    /// Lets the board's session take a command to the leader, `within` this time or the usual one.
+    /// Lets the board's session take a command to the leader, `within` this time.
     ///
     /// # Errors
     /// The command has no effect.
@@ -123,9 +123,9 @@ impl ControllerState {
         &mut self,
         node: &mut PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
         command: &[u8],
-        within: Option<Duration>,
+        within: Duration,
     ) -> Result<Request, Refused> {
-        let request = node.submit_within(command, within.unwrap_or(self.checks.command_expiry()))?;
+        let request = node.submit_within(command, within)?;
         self.stop.forwarded = self.stop.forwarded.saturating_add(1);
         self.has_work = true;
         Ok(request)
@@ -165,6 +165,10 @@ pub(in crate::controller) fn submit_stop<'a>(binding: &mut impl Binding<'a>) {
             if leader.is_none_or(|leader| leader.gate != Gate::Open) {
                 state.owe_stop(StopCause::UnansweredCommand);
             }
+        }
+        // A command that has waited for a leader is slower than a frame, and may undo a later STOP.
+        if state.ledger.has_stop_frame && state.stop.early > 0 && !state.stop.is_owed() {
+            state.owe_stop(StopCause::UnansweredCommand);
         }
         let Some(request) = state.stop.request else { return state.stop.is_due };
         if let Poll::Ready(result) = node.result(request) {

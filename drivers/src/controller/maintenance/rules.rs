@@ -163,7 +163,9 @@ impl MaintenanceRules {
             actions.announce = Some(if is_founding || board.has_log() { board.machine } else { 0 });
             // After a rescue, this board is the only voter.
             let has_spares = board.boards != NodeSet::EMPTY.with(board.id);
-            actions.is_rescued = board.is_only_voter() && has_spares;
+            // A spare in its place later copies the entry that says so.
+            let is_copy = leader.is_some_and(|leader| leader != board.id) || !board.has_log();
+            actions.is_rescued = board.is_only_voter() && has_spares && !is_copy;
         }
         if leader.is_some() {
             self.repairs_from = board.now + NO_LEADER;

@@ -239,6 +239,7 @@ impl<'c, S: TypedState> Cycle<'c, S> {
     /// It also returns `false` after your function has [read a missing input](Self::bytes) without
     /// asking for it.
     ///
+    /// Another command can take effect just before it, so let `apply` check what must still hold.
     /// One command of each enum variant can be in flight, and four in all. The others take turns.
     /// A command that is [too large](super::Settings) stops the machine, and makes the board
     /// unhealthy until its next reset.

@@ -148,7 +148,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
             }
             result => result.map_err(Error::of_request),
         });
-        let is_ready = abandoned.is_none() && shared.may_request() && node.has_free_request();
+        let is_ready = abandoned.is_none() && shared.may_request(node);
         if !is_ready && handle.command.asked_at().is_none_or(|begin| now < begin + expiry) {
             return false;
         }
@@ -159,7 +159,7 @@ impl<S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const PAGE
             }
             let mut buffer = EncodedCommand::EMPTY;
             let bytes = Replica::<S, BYTES>::encode_for(node.raft(), &command, &mut buffer.bytes);
-            bytes.and_then(|bytes| Ok(shared.forward(node, bytes, Some(begin + expiry - now))?)).into()
+            bytes.and_then(|bytes| Ok(shared.forward(node, bytes, begin + expiry - now)?)).into()
         })
     }
 }

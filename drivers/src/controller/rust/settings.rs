@@ -97,7 +97,8 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
 
     /// Names the command that the controller applies when it cannot be sure that it has obeyed all
     /// others: see [`StopCause`](super::StopCause). It must be safe in any state, and harmless if
-    /// it is applied twice. Usually it is the operator's STOP.
+    /// it is applied twice. Usually it is the operator's STOP. In an update, the old firmware must
+    /// know it too: a board that cannot apply its stop does not drive.
     #[must_use]
     pub const fn with_stop_command(self, command: &'static S::Command) -> Self {
         Self { stop_command: Some(Some(command)), ..self }

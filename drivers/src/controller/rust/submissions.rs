@@ -74,16 +74,18 @@ impl<C> Submissions<C> {
         });
         // A standby must not take over with a product that cannot send this command.
         self.has_oversized |= encoded.is_err_and(is_oversized);
-        let is_allowed = if route == CommandRoute::Decision { state.decides(node.raft()) } else { state.may_request() };
+        let is_allowed =
+            if route == CommandRoute::Decision { state.may_decide(node.raft()) } else { state.may_request(node) };
         if !is_allowed {
             return false;
         }
         let (variant, place) = (Some(discriminant(command)), state.next_place());
         let Some(slot) = self.find_slot(variant, place, state) else { return false };
         let stage = match encoded {
-            Ok(bytes) if route == CommandRoute::Session => {
-                state.forward(node, bytes, None).map(SubmissionStage::Forwarded).map_err(Error::from)
-            }
+            Ok(bytes) if route == CommandRoute::Session => state
+                .forward(node, bytes, state.checks.command_expiry())
+                .map(SubmissionStage::Forwarded)
+                .map_err(Error::from),
             Ok(bytes) => match state.decide(node, bytes) {
                 Some(result) => result.map(SubmissionStage::Appended).map_err(Error::from),
                 None => return false,

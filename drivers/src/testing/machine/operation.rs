@@ -89,8 +89,8 @@ impl<S> Machine<S> {
         self.wait("the condition has not come true", condition)
     }
 
-    /// Runs until a board is active, and all boards on a bus have its state. If no board of a
-    /// machine with a witness is missing, it also runs until any one of them may fail.
+    /// Runs until a board is active, and all boards on a bus have its state and a heartbeat. If no
+    /// board of a machine with a witness is missing, it also runs until any one of them may fail.
     #[track_caller]
     pub fn run_until_ready(&self) -> Duration {
         let members = Members::voters(NodeSet::first(self.boards().len() as u32));
@@ -105,7 +105,8 @@ impl<S> Machine<S> {
             let goal = goal.insert(goal.filter(|goal| goal.term == active.term).unwrap_or(active));
             let is_ready = |board: usize| {
                 if Some(board) != self.cabinet.witness {
-                    return self.status(board).is_some_and(|it| !it.is_recovering && it.applied >= goal.last);
+                    let status = self.slot(board).observed.get().filter(|it| it.knows_gate).and(self.status(board));
+return status.is_some_and(|it| !it.is_recovering && it.applied >= goal.last);
                 }
                 // Only the leader knows whether the witness counts, and notices a change late.
                 tolerant_since.is_some_and(|since| self.now() >= since + seen.election_timeout)

@@ -117,3 +117,52 @@ fn a_button_that_is_pressed_in_an_outage_stops_the_machine() {
     assert_no_start(&machine, || machine.restore_power(active));
     assert_eq!(stops(&machine), [StopCause::UnansweredCommand]);
 }
+
+/// Like the STOP of an ordinary panel, the frame is the stop command.
+const WITH_STOP_KEY: Settings<Pump> = FAST.with_stop_command(&Command::Switch(false));
+
+#[test]
+fn a_decision_from_the_state_before_a_stop_does_not_undo_it() {
+    let filtered =
+        WITH_STOP_KEY.with_repeat_filter(|pump, command| matches!(command, Command::Switch(it) if *it == pump.is_on));
+    for settings in [WITH_STOP_KEY, filtered] {
+        // As in a ramp, a command is in flight all the time.
+        let machine = blank_with(settings, 5, |_| {
+            Box::new(|cycle| {
+                if cycle.state().is_on {
+                    cycle.submit(Command::Switch(true));
+                    cycle.drive_pin();
+                }
+            })
+        });
+        machine.commission();
+        for delay in 0..12 {
+            machine.send(SWITCH, &[1]);
+            machine.run_until(|| machine.is_pin_on());
+            machine.run_for(ms(50 + 3 * delay));
+            machine.send(SWITCH, &[0]);
+            machine.run_for(ms(600));
+            assert!(!machine.is_pin_on(), "{delay}");
+        }
+    }
+}
+
+#[test]
+fn a_local_start_in_a_failover_does_not_undo_a_later_stop() {
+    let machine = blank(WITH_STOP_KEY, 6);
+    machine.commission();
+    let [active, standby, _] = roles(&machine);
+    machine.cut_power(active);
+    assert_no_start(&machine, || {
+        machine.run_task(standby, async |handle| {
+            let stop_later = async {
+                let time = machine.now() + ms(100);
+                while machine.now() < time {
+                    handle.view().await;
+                }
+                machine.send(SWITCH, &[0]);
+            };
+            _ = embassy_futures::join::join(handle.submit(Command::Switch(true)), stop_later).await;
+        });
+    });
+}

@@ -193,5 +193,8 @@ fn a_rescue_stops_the_machine_even_if_the_survivor_restarts_meanwhile() {
         restart(&machine, survivor);
         machine.run_until_ready();
         assert!(machine.is_pin_on(), "{machine}");
+        machine.replace(survivor);
+        machine.run_until_ready();
+        assert!(machine.is_pin_on(), "its spare has copied the rescue:\n{machine}");
     }
 }

@@ -268,11 +268,9 @@ fn a_command_frame_outlasts_a_failover_that_takes_several_short_timeouts() {
 /// Each erase loses frames, so the link backs off, and then retransmits in full.
 #[test]
 fn retransmissions_after_erases_do_not_delay_the_lease_renewal() {
-    // With the long timeout or the key, the retransmissions are too slow for this rate.
-    let plain = derived(3, BUS).with_release(ms(80));
-    for settings in
-        [plain, plain.with_election_timeout(TIMEOUT).without_stop_command(), plain.with_key(KEY).without_stop_command()]
-    {
+    // The cluster cannot keep up with this rate, so some frames are lost.
+    let plain = derived(3, BUS).with_release(ms(80)).without_stop_command();
+    for settings in [plain, plain.with_election_timeout(TIMEOUT), plain.with_key(KEY)] {
         // With the key, seed 10 queues a follower's confirmation behind responses in full.
         for seed in (0..20).filter(|seed| short_or_full([0, 1, 10].contains(seed), true)) {
             let (machine, _) = running_with(settings, seed);

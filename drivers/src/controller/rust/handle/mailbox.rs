@@ -26,8 +26,8 @@ pub(super) struct CallMailbox<Q, A> {
     // A lock-free waker would spin in a caller whose interrupt has preempted `wake`.
     caller: CriticalSectionWaker,
     stage: CriticalSectionMutex<CallStage<Q, A>>,
-    /// The time of the last cycle. A caller has no clock.
-    now: CriticalSectionMutex<Instant>,
+    /// The times of the first cycle and of the last one. A caller has no clock.
+    cycles: CriticalSectionMutex<Option<(Instant, Instant)>>,
 }
 
 enum CallStage<Q, A> {
@@ -54,12 +54,12 @@ impl<T, E> From<Result<Request, E>> for CallStart<Result<T, E>> {
 impl<Q, A> CallMailbox<Q, A> {
     pub(super) const fn new() -> Self {
         let stage = CriticalSectionMutex::new(CallStage::Idle);
-        let now = CriticalSectionMutex::new(Instant(0));
-        Self { turn: Mutex::new(()), caller: CriticalSectionWaker::new(), stage, now }
+        let cycles = CriticalSectionMutex::new(None);
+        Self { turn: Mutex::new(()), caller: CriticalSectionWaker::new(), stage, cycles }
     }
 
     pub(super) async fn call(&self, question: Q) -> A {
-        let begin = self.now.lock(|now| *now);
+        let begin = self.cycles.lock(|cycles| cycles.unwrap_or_default().1);
         let _turn = self.turn.lock().await;
         let mut question = Some(question);
         poll_fn(|cx| {
@@ -81,12 +81,18 @@ impl<Q, A> CallMailbox<Q, A> {
 
     /// Sets the time at which the next calls begin.
     pub(super) fn set_time(&self, time: Instant) {
-        self.now.lock(|now| *now = time);
+        self.cycles.lock(|cycles| *cycles = Some((cycles.map_or(time, |(first, _)| first), time)));
     }
 
     /// Returns when the call began whose question waits.
     pub(super) fn asked_at(&self) -> Option<Instant> {
         self.with_stage(|stage| if let CallStage::Asked(_, begin) = stage { Some(*begin) } else { None })
+            .map(|begin| self.since_start(begin))
+    }
+
+    /// The time before the first cycle does not count.
+    fn since_start(&self, begin: Instant) -> Instant {
+        begin.max(self.cycles.lock(|cycles| cycles.unwrap_or_default().0))
     }
 
     /// Passes a waiting question and the beginning of its call to `start`, with interrupts on.
@@ -95,6 +101,7 @@ impl<Q, A> CallMailbox<Q, A> {
         let asked = self
             .with_stage(|stage| matches!(stage, CallStage::Asked(..)).then(|| replace(stage, CallStage::Busy(None))));
         let Some(CallStage::Asked(question, begin)) = asked else { return false };
+        let begin = self.since_start(begin);
         match start(question, begin) {
             CallStart::Pending(request) => self.set(CallStage::Busy(Some((request, begin)))),
             CallStart::Done(answer) => {
