@@ -2,7 +2,7 @@
 
 use core::mem::take;
 
-use quoring_core::{Gate, Instant, Raft};
+use quoring_core::{Duration, Gate, Instant, Raft};
 use quoring_ports::{Clock, Link, PolledStore};
 
 use super::ledger::{CommandLedger, EncodedCommand, ForgottenFrames, has_caught_up};
@@ -18,6 +18,9 @@ use crate::plain::PlainNode;
 /// How many entries frames may be ahead of the state while another command waits. The log absorbs a
 /// burst of frames, but a flood would leave no space for a trip or a stop.
 const FRAMES_AHEAD: u64 = 3;
+/// For this long after a loss, the frames that cause no stop go one at a time. A flood of them
+/// would otherwise saturate the bus, and delay the renewal of the lease.
+const FLOOD_HOLD: Duration = Duration::from_millis(2000);
 
 /// Runs the ledger after a poll of the node. A board whose node does not run keeps no frames.
 #[inline(never)] // Its buffers must not be on the stack during a poll.
@@ -30,9 +33,10 @@ pub fn forward_commands<'a>(binding: &mut impl CommandBinding<'a>, queue: Comman
         return;
     }
     let (early, must_yield) = (state.gate.early, state.stop.is_owed() || state.decisions.was_blocked);
+    let has_stop_command = state.checks.settings.has_stop_command;
     let outcome = binding.with_ledger(|node, ledger| {
         ledger.follow_node(node, early);
-        let has_appended = ledger.append_frames(node, must_yield);
+        let has_appended = ledger.append_frames(node, must_yield, has_stop_command);
         let was_reading = ledger.state.read.is_some();
         let cause = ledger.find_loss(node).or(ledger.find_overrun());
         ledger.end_cycle(node.raft());
@@ -43,6 +47,7 @@ pub fn forward_commands<'a>(binding: &mut impl CommandBinding<'a>, queue: Comman
     let state = binding.state();
     state.has_work |= has_work;
     if let Some(input) = dropped {
+        state.ledger.flood_end = state.now() + FLOOD_HOLD;
         state.checks.note(input.address.warning(WarningKind::DROPPED_COMMAND, 0));
     }
     if let Some(cause) = cause {
@@ -95,6 +100,7 @@ impl CommandLedger<'_> {
         &mut self,
         node: &mut PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
         must_yield: bool,
+        has_stop_command: bool,
     ) -> bool {
         let (mut command, mut has_appended) = (EncodedCommand::EMPTY, false);
         while let Some(position) = self.queue.find(&|frame| frame.may_append && frame.appended < frame.count)
@@ -102,9 +108,10 @@ impl CommandLedger<'_> {
         {
             // The filter needs the state after all earlier frames, or for a STOP all commands.
             let ahead = node.raft().last().since(node.raft().applied());
-            let is_behind = self.queue.get(position).is_stop && ahead > 0;
-            let awaits_state = is_behind || self.queue.find(&|frame| frame.appended > 0).is_some();
-            if awaits_state && self.decoder.has_repeat_filter() || must_yield && ahead >= FRAMES_AHEAD {
+            let (next, has_one) = (self.queue.get(position), self.queue.find(&|frame| frame.appended > 0).is_some());
+            let awaits_state = self.decoder.has_repeat_filter() && (has_one || next.is_stop && ahead > 0);
+            let is_flood = self.now < self.state.flood_end && (next.may_be_lost || !has_stop_command);
+            if awaits_state || is_flood && has_one || must_yield && ahead >= FRAMES_AHEAD {
                 break;
             }
             // Behind a frame that waits for its loss, a repeat has not yet met the filter.

@@ -117,6 +117,8 @@ pub struct LedgerState {
     pub(super) read: Option<(Read, Instant)>,
     /// The command input of a frame that has not become a command, until the cycle warns of it.
     pub(super) dropped: Option<u16>,
+    /// Until when the frames count as a flood.
+    pub(super) flood_end: Instant,
     pub(super) has_oversized: bool,
     /// Whether a leader has had no space for a frame that it has not appended.
     pub(super) has_overflowed: bool,

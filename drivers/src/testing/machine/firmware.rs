@@ -193,8 +193,8 @@ async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
                 .node()
                 .is_some_and(|node| node.raft().could_drive(ChipClock(Rc::clone(chip)).now())),
             knows_gate: controller
-.node()
-.is_some_and(|node| node.raft().leads().is_some() || node.raft().leader_report().is_some()),
+                .node()
+                .is_some_and(|node| node.raft().leads().is_some() || node.raft().leader_report().is_some()),
             lease_end: chip.machine_time(lease_end),
             election_timeout: controller.election_timeout(),
             longest_gap: controller.longest_gap(),

@@ -106,7 +106,7 @@ impl<S> Machine<S> {
             let is_ready = |board: usize| {
                 if Some(board) != self.cabinet.witness {
                     let status = self.slot(board).observed.get().filter(|it| it.knows_gate).and(self.status(board));
-return status.is_some_and(|it| !it.is_recovering && it.applied >= goal.last);
+                    return status.is_some_and(|it| !it.is_recovering && it.applied >= goal.last);
                 }
                 // Only the leader knows whether the witness counts, and notices a change late.
                 tolerant_since.is_some_and(|since| self.now() >= since + seen.election_timeout)

@@ -223,11 +223,7 @@ fn a_failover_waits_for_no_snapshot_and_ends_within_the_longest_gap_after_restar
         let (applied, erased) = (statuses().map(|status| status.applied), erases());
         failover(machine, active);
         // A snapshot from before the failure may still finish, after the erase of a log page.
-        assert!(
-            statuses().iter().zip(applied).all(|(status, applied)| status.snapshot <= applied),
-            "{round}: {:?} {applied:?}",
-            statuses()
-        );
+        assert!(statuses().iter().zip(applied).all(|(status, applied)| status.snapshot <= applied));
         assert!(machine.now() - start <= machine.longest_gap(), "{:?}", machine.now() - start);
         elections_with_erase += usize::from(erases() != erased);
         machine.restore_power(active);
