@@ -7,6 +7,7 @@ use quoring::controller::Button;
 use quoring_kit::ms;
 
 use super::bench::{Bench, Fault};
+use super::operator::FRAME_INTERVAL;
 use super::plant::Command;
 use super::product::pick;
 use super::sensors::Sensor;
@@ -23,6 +24,7 @@ const STEPS: &[Step] = &[
     ("fault amid commands", 6, Bench::disturb_commands),
     ("one fault amid commands", 8, Bench::disturb_calm_commands),
     ("outage amid commands", 4, Bench::interrupt_commands),
+    ("loose plugs", 3, Bench::loosen_plugs),
     ("heal", 2, Bench::heal),
     ("notes", 1, Bench::fill_log),
     ("absence amid notes", 1, Bench::leave_behind),
@@ -151,6 +153,25 @@ impl Bench {
         self.operate();
     }
 
+    /// Each press misses another board, and then the leader changes, all within one expiry.
+    fn loosen_plugs(&mut self) {
+        self.settle();
+        for _ in 0..2 + self.random.below(3) {
+            let board = self.any_board();
+            self.inject(Fault::Unplugged(board));
+            if self.random.one_in(3) {
+                self.send_note()
+            } else {
+                self.press(!self.operator.position)
+            }
+            self.run_for(FRAME_INTERVAL);
+            self.heal();
+            self.pause(&[2, 30]);
+        }
+        let Some(board) = self.machine.active() else { return };
+        if self.random.one_in(2) { self.hand_over(board) } else { self.restart(board) }
+    }
+
     fn fill_log(&mut self) {
         let count = pick(&mut self.random, &[20, 100, FULL_LOG]);
         self.send_notes(count);
@@ -160,7 +181,10 @@ impl Bench {
     fn leave_behind(&mut self) {
         self.settle();
         let board = self.any_board();
-        let fault = pick(&mut self.random, &[Fault::Off(board), Fault::Unplugged(board)]);
+        let fault = pick(&mut self.random, &[Fault::Off(board), Fault::Unplugged(board), Fault::Unplugged(board)]);
+        // It leaves with a frame whose entry it has not seen.
+        self.send_note();
+        self.run_for(ms(1));
         self.inject(fault);
         self.send_notes(FULL_LOG * 2 / 3);
         self.heal();
