@@ -147,7 +147,10 @@ impl Ledger {
             (frame.fate != Fate::Pending || frame.keepers.is_empty(), !frame.hearers.contains(origin.board))
         };
         let unused = matches.iter().copied().filter(|at| !matches!(self.frames[*at].fate, Fate::Obeyed(_)));
-        if let Some(at) = unused.min_by_key(|at| rank(&self.frames[*at])) {
+        // If all are used, an earlier entry has settled one of them in place of an older frame.
+        let is_unused = |frame: &Frame| frame.command == command && !matches!(frame.fate, Fate::Obeyed(_));
+        let older = || self.frames[..oldest].iter().rposition(is_unused);
+        if let Some(at) = unused.min_by_key(|at| rank(&self.frames[*at])).or_else(older) {
             self.frames[at].fate = Fate::Obeyed(index);
             self.matches.insert(index, at);
         }
