@@ -144,6 +144,10 @@ fn assert_harmless(event: fn(&mut Console)) {
             for _ in first..events.min(first + EVENTS_PER_MACHINE) {
                 event(&mut console);
                 console.recover();
+                if console.machine.state().stops > 0 {
+                    eprintln!("a stop before {:?}:\n{}", console.machine.now(), console.machine);
+                    break;
+                }
             }
             let (frames, dial) = (console.silence(), console.machine.state());
             let commands = if has_filter { console.value.into() } else { frames };
@@ -158,7 +162,16 @@ fn assert_harmless(event: fn(&mut Console)) {
 
 #[test]
 fn handovers_lose_no_frame_and_cause_no_stop() {
-    assert_harmless(|console| console.machine.hand_over(console.active()));
+    assert_harmless(|console| {
+        // The leader refuses while the standbys lag, as in an erase.
+        let board = console.active();
+        let has_handed_over = (0..10).any(|_| {
+            console.machine.request_handover(board);
+            console.run(500, 600);
+            console.machine.active() != Some(board)
+        });
+        assert!(has_handed_over, "{}", console.machine);
+    });
 }
 
 #[test]
