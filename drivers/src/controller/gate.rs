@@ -40,7 +40,8 @@ pub(super) struct GateState {
     leader: Option<Term>,
     /// When the board last had a leader with a quorum.
     contact_at: Option<Instant>,
-    /// Whether it has been without one for longer than a failover, and no leader has settled since.
+    /// Whether it has been without one for longer than a failover, and has since neither settled as
+    /// the leader, nor seen one drive.
     follows_outage: bool,
     /// Since when a leader waits for the standbys.
     waiting_since: Instant,
@@ -101,7 +102,7 @@ impl GateState {
         if has_contact {
             self.contact_at = Some(now);
         }
-        if raft.leader_report().is_some_and(|leader| leader.gate != Gate::Settling) {
+        if raft.leader_report().is_some_and(|leader| leader.gate == Gate::Open) {
             self.note_settled();
         }
 

@@ -85,7 +85,7 @@ use crate::typed::TypedState;
 /// machine.replace(first); // two boards are lost
 /// machine.replace(second);
 /// machine.rescue(3 - first - second);
-/// assert!(machine.state().is_on);
+/// machine.run_until(|| !machine.state().is_on); // a rescue applies the stop command
 /// ```
 ///
 /// Boards are numbered from 0. Time passes only in methods that say "runs", and tests are

@@ -108,7 +108,9 @@ impl CommandLedger<'_> {
         {
             // The filter needs the state after all earlier frames, or for a STOP all commands.
             let ahead = node.raft().last().since(node.raft().applied());
-            let (next, has_one) = (self.queue.get(position), self.queue.find(&|frame| frame.appended > 0).is_some());
+            let has_forgotten = self.state.forgotten.count > 0 && ahead > 0;
+            let has_one = has_forgotten || self.queue.find(&|frame| frame.appended > 0).is_some();
+            let next = self.queue.get(position);
             let awaits_state = self.decoder.has_repeat_filter() && (has_one || next.is_stop && ahead > 0);
             let is_flood = self.now < self.state.flood_end && (next.may_be_lost || !has_stop_command);
             if awaits_state || is_flood && has_one || must_yield && ahead >= FRAMES_AHEAD {

@@ -223,7 +223,8 @@ impl CommandLedger<'_> {
         let oldest = self.queue.find(&|frame| is_equal(frame) && (frame.appended > 0 || !is_own));
         if !is_own {
             let in_order = self.queue.find(&|frame| is_equal(frame) && frame.may_append);
-            match in_order {
+            let newest = || (0..self.queue.len()).rev().find(|&position| is_equal(&self.queue.get(position)));
+            match in_order.or_else(newest) {
                 // Frames that may be lost have their own FIFO, and so no place among the others.
                 Some(position) if self.queue.get(position).may_be_lost => {
                     self.queue.update_before(position, &|frame| frame.may_append &= !frame.may_be_lost);
