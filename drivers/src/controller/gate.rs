@@ -5,8 +5,8 @@
 //!
 //! 1. The leader is healthy, and a quorum has granted a lease. If it has missed its last leader on
 //!    the bus of the command inputs, it has had time to find a fault there.
-//! 2. It owes no stop, and its *early* commands are applied: those that it had when the lease
-//!    began. Later ones do not count, so a stream of commands cannot keep the gate closed.
+//! 2. It owes no stop, no frame is late, and its *early* commands are applied: those that it had
+//!    when the lease began. Later ones do not count, so a stream cannot keep the gate closed.
 //! 3. The standbys are *settled*: the same is true of each one that responds. After an outage, the
 //!    leader also gives the silent ones an election timeout to respond.
 //! 4. The board hears no other machine, or has seen its own machine settle.
@@ -139,6 +139,11 @@ impl ControllerState {
             && (gate.has_seen_machine || gate.neighbors == Neighbors::SameMachine)
     }
 
+    /// Returns whether it owes a stop, or may soon, because a frame is not applied in time.
+    const fn must_stop(&self) -> bool {
+        self.stop.is_owed() || self.ledger.has_late_frame && self.checks.settings.has_stop_command
+    }
+
     const fn has_early_commands(&self) -> bool {
         self.ledger.has_early_frames || self.stop.holds_gate()
     }
@@ -182,7 +187,7 @@ pub(super) fn begin_control<'a>(binding: &mut impl Binding<'a>) {
     binding.with_node(|node, state| {
         state.decisions.begin_control();
         let gate = node.raft().gate();
-        if gate == Gate::Open && state.stop.is_owed() {
+        if gate == Gate::Open && state.must_stop() {
             node.set_gate(Gate::Closed);
         }
         if gate == Gate::Open || node.raft().leads().is_none() {
@@ -198,7 +203,7 @@ pub(super) fn begin_control<'a>(binding: &mut impl Binding<'a>) {
         }
         match state.gate.stage {
             GateStage::Idle => {}
-            _ if state.stop.is_owed() => state.gate.stage = GateStage::Draining,
+            _ if state.must_stop() => state.gate.stage = GateStage::Draining,
             _ if state.now < state.gate.command_bus_doubted_until => {}
             GateStage::Draining if are_others_settled && !state.has_early_commands() => {
                 state.gate.stage = GateStage::Drained;

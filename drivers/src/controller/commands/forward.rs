@@ -197,6 +197,8 @@ impl CommandLedger<'_> {
             self.state.forgotten.count > 0 || self.queue.find(&|frame| !frame.may_be_lost && is_wanted(frame)).is_some()
         };
         (self.state.has_frames, self.state.has_early_frames) = (has_any(&|_| true), has_any(&|frame| frame.is_early));
+        self.state.has_late_frame = self.state.forgotten.have_expired(self.now)
+            || self.queue.find(&|frame| !frame.may_be_lost && frame.deadline < self.now).is_some();
         self.state.has_stop_frame =
             self.queue.find(&|frame| frame.is_stop && (!frame.was_repeat || raft.leads().is_some())).is_some();
         // A board that may not see its entries must not hold back a leader that has been there.

@@ -131,6 +131,8 @@ pub struct LedgerState {
     /// Whether frames that must not be lost were waiting after the last poll, and early ones.
     pub(in crate::controller) has_frames: bool,
     pub(in crate::controller) has_early_frames: bool,
+    /// Whether one of them has expired, even if its entry is in the log.
+    pub(in crate::controller) has_late_frame: bool,
     /// Whether one of them equals the stop command.
     pub(super) has_stop_frame: bool,
 }
