@@ -706,16 +706,14 @@ static void commands_that_share_a_place_take_turns(void)
     CHECK(test.turns[0] == 10 && test.turns[1] == 10 && test.turns[2] == 10);
 }
 
-static void more_places_than_requests_are_told_so(void)
+static void a_place_without_a_free_request_has_to_wait(void)
 {
     new_board(1);
     start();
-    for (int place = 0; place < PLACES; place++) CHECK(submit_local_in(place));
+    for (int place = 0; place < PLACES; place++) CHECK(submit_local_in(place) == (place < 4));
     cycles(SECOND);
-    for (int place = 0; place < PLACES; place++) {
-        CHECK(test.endings[place] == 1);
-        EXPECT(test.places[place].result, place < 4 ? QUORING_OK : QUORING_E_FULL);
-    }
+    for (int place = 0; place < PLACES; place++) CHECK(test.endings[place] == (place < 4));
+    for (int place = 0; place < 4; place++) EXPECT(test.places[place].result, QUORING_OK);
     CHECK(submit_local_in(PLACES - 1));
     cycles(SECOND);
     CHECK(test.places[PLACES - 1].result == QUORING_OK && board->state.applied == 5);
@@ -1287,7 +1285,7 @@ int main(void)
     a_place_takes_the_next_command_in_the_cycle_of_the_last_result();
     a_product_may_clear_has_ended();
     commands_that_share_a_place_take_turns();
-    more_places_than_requests_are_told_so();
+    a_place_without_a_free_request_has_to_wait();
     a_command_without_a_leader_expires();
     wrong_settings_are_named();
     the_timeouts_are_derived_unless_they_are_set();

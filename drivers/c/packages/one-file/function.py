@@ -29,8 +29,9 @@ LOADS = {0x28: ("u32", "u32"), 0x29: ("u64", "u64")}
 LOADS |= {code: ("u32", kind) for code, kind in enumerate(["s8", "u8", "s16", "u16"], 0x2C)}
 LOADS |= {code: ("u64", kind) for code, kind in enumerate(["s8", "u8", "s16", "u16", "s32", "u32"], 0x30)}
 STORES = {0x36: "u32", 0x37: "u64", 0x3A: "u8", 0x3B: "u16", 0x3C: "u8", 0x3D: "u16", 0x3E: "u32"}
-ATOMIC_LOADS = {0x10: ("u32", "u32"), 0x12: ("u32", "u8"), 0x14: ("u64", "u8"), 0x16: ("u64", "u32")}
-ATOMIC_STORES = {0x17: "u32", 0x19: "u8", 0x1B: "u8", 0x1D: "u32"}
+ATOMIC_LOADS = {0x10: ("u32", "u32"), 0x12: ("u32", "u8"), 0x13: ("u32", "u16")}
+ATOMIC_LOADS |= {0x14: ("u64", "u8"), 0x15: ("u64", "u16"), 0x16: ("u64", "u32")}
+ATOMIC_STORES = {0x17: "u32", 0x19: "u8", 0x1A: "u16", 0x1B: "u8", 0x1C: "u16", 0x1D: "u32"}
 
 # The C library does these faster than their translations would.
 LIBRARY = {"memcpy", "memmove", "memset", "memcmp"}

@@ -335,7 +335,7 @@ bool quoring_controller_submit(quoring_command_t *command, const void *bytes, si
 /* Submits a command that only this board knows of, such as that of its own STOP button or its own
  * fault. It works on any board, and takes effect at most once. If it gets no reply, the board
  * applies the stop command, unless another board has kept the machine running. Up to `requests`
- * such commands and reads, by default 4, can be in flight. */
+ * such commands and reads, by default 4, can be in flight. Beyond that, this returns false. */
 bool quoring_controller_submit_local(quoring_command_t *command, const void *bytes, size_t size);
 
 /* The same for quoring_read(): if it ends with QUORING_OK, the state is up to date. */

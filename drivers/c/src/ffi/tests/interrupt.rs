@@ -39,7 +39,7 @@ struct WithData<Rest>(RawFrame, [u8; WIDTH], Rest, [u8; WIDTH]);
 
 /// `quoring_command_input_t`
 #[repr(C)]
-struct CommandInput(RawFrame, RawInputSlot);
+struct CommandInput(RawFrame, bool, RawInputSlot);
 
 /// What a program in C has in static variables.
 struct Firmware {
@@ -119,7 +119,7 @@ fn list_slots() {
         tables.inputs.0.set(declare((&raw mut FIRMWARE.sensor).cast(), SENSOR, 100_000));
         tables.outputs.0.set(declare((&raw mut FIRMWARE.drive).cast(), 0x202, 50_000));
         tables.command_inputs.0.set(declare((&raw mut FIRMWARE.keypad).cast(), KEYPAD, 0));
-        FIRMWARE.keypad.1.kind = Cell::new(COMMAND);
+        FIRMWARE.keypad.2.kind = Cell::new(COMMAND);
         FIRMWARE.queue.rows = Cell::new((&raw const FIRMWARE.rows).cast());
         FIRMWARE.queue.pending = Cell::new((&raw const FIRMWARE.pending).cast());
         FIRMWARE.queue.capacity = Cell::new(CAPACITY);
