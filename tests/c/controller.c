@@ -723,10 +723,13 @@ static void a_command_without_a_leader_expires(void)
 {
     new_board(3);
     start();
-    test.places[0].within_us = 3 * SECOND;
-    CHECK(!submit_in(0) && submit_local_in(0));
+    test.places[0].within_us = 6 * SECOND;
+    test.places[1].within_us = SECOND; /* a failover can take longer, so the default applies */
+    CHECK(!submit_in(0) && submit_local_in(1) && submit_local_in(0));
+    cycles(3 * SECOND);
+    CHECK(test.endings[0] == 0 && test.endings[1] == 0);
     cycles(2 * SECOND);
-    CHECK(test.endings[0] == 0);
+    CHECK(test.endings[0] == 0 && test.endings[1] == 1 && test.places[1].result == QUORING_E_EXPIRED);
     cycles(2 * SECOND);
     CHECK(test.endings[0] == 1 && test.places[0].result == QUORING_E_EXPIRED);
 }
