@@ -38,7 +38,7 @@ pub fn forward_commands<'a>(binding: &mut impl CommandBinding<'a>, queue: Comman
         ledger.follow_node(node, early);
         let has_appended = ledger.append_frames(node, must_yield, has_stop_command);
         let was_reading = ledger.state.read.is_some();
-        let cause = ledger.find_loss(node).or(ledger.find_overrun());
+        let cause = ledger.find_loss(node).or(ledger.find_overrun(has_stop_command));
         ledger.end_cycle(node.raft());
         let dropped = ledger.state.dropped.take().and_then(|number| ledger.decoder.command_input(number.into()));
         (has_appended || ledger.state.read.is_some() && !was_reading, cause, dropped)
@@ -174,7 +174,7 @@ impl CommandLedger<'_> {
 
     /// Finds a frame for which the leader's ledger or its CAN controller has had no space. A
     /// standby's overrun does not matter, unless it takes over before the frame has expired.
-    fn find_overrun(&mut self) -> Option<StopCause> {
+    fn find_overrun(&mut self, has_stop_command: bool) -> Option<StopCause> {
         if self.queue.take_overrun() {
             self.state.overrun_until = self.now + self.state.default_expiry;
             self.state.dropped = Some(0);
@@ -183,8 +183,11 @@ impl CommandLedger<'_> {
         if !take(&mut self.state.has_overflowed) && !has_overrun {
             return None;
         }
-        // The waiting frames may be older than the lost one, so they must not follow the stop.
         self.state.dropped = Some(0);
+        if !has_stop_command {
+            return None;
+        }
+        // The waiting frames may be older than the lost one, so they must not follow the stop.
         self.queue.update_all(&|frame| frame.count = frame.appended);
         while let Some(position) = self.queue.find(&|frame| frame.count == 0) {
             self.queue.remove(position);
