@@ -1,7 +1,8 @@
 /* Lets each board run today's library or the last release, in one process. Each version is a shared
- * object, and the functions here pass each call to the version of the board that it is for. The
- * structures that this test uses have the same layout in both. */
+ * object, and the functions here pass each call to the version of the board that it is for. Of the
+ * structures that this test uses, only the configuration has another layout in the release. */
 #include <dlfcn.h>
+#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -58,6 +59,24 @@ static void note_handle(uint8_t id, const void *handle)
     nodes[id].handle = handle;
 }
 
+/* Gives a configuration the layout of its board's library, or today's again. The release lacks
+ * `local_deadline`, which this test does not set. */
+static void lend(const quoring_config_t *given, bool is_lent)
+{
+    if (of_config(given) != RELEASED) return;
+    quoring_config_t *config = (quoring_config_t *)given;
+    const size_t width = sizeof config->additions.local_deadline;
+    const size_t at = offsetof(quoring_config_t, additions.local_deadline);
+    char *field = (char *)config + at;
+    config->size = sizeof *config - (is_lent ? width : 0);
+    if (is_lent) {
+        memmove(field, field + width, sizeof *config - at - width);
+    } else {
+        memmove(field + width, field, sizeof *config - at - width);
+        config->additions.local_deadline = NULL;
+    }
+}
+
 /* Declares `function`, which points to the function `name` of a library. */
 #define TEXT_OF(name) #name
 #define LOOK_UP(library, name)                                                        \
@@ -72,13 +91,23 @@ static void note_handle(uint8_t id, const void *handle)
         LOOK_UP(library, name);                    \
         return function(__VA_ARGS__);              \
     }
-#define PASS_BY_CONFIG(...) PASS(of_config(config), __VA_ARGS__)
+#define PASS_BY_CONFIG(type, name, parameters, ...) \
+    type name parameters                            \
+    {                                               \
+        LOOK_UP(of_config(config), name);           \
+        lend(config, true);                         \
+        type result = function(__VA_ARGS__);        \
+        lend(config, false);                        \
+        return result;                              \
+    }
 #define PASS_BY_NODE(...) PASS(of_handle(node), __VA_ARGS__)
 
 int quoring_start(quoring_t **node, void *memory, size_t size, const quoring_config_t *config)
 {
     LOOK_UP(of_config(config), quoring_start);
+    lend(config, true);
     int result = function(node, memory, size, config);
+    lend(config, false);
     note_handle(config->id, *node);
     return result;
 }
@@ -86,7 +115,9 @@ int quoring_start(quoring_t **node, void *memory, size_t size, const quoring_con
 int quoring_witness_start(quoring_witness_t **witness, void *memory, size_t size, const quoring_config_t *config)
 {
     LOOK_UP(of_config(config), quoring_witness_start);
+    lend(config, true);
     int result = function(witness, memory, size, config);
+    lend(config, false);
     note_handle(config->id, *witness);
     return result;
 }
