@@ -101,6 +101,11 @@ impl Cluster {
         self.power_on(node)
     }
 
+    /// Lets the clients ask only for the status from now on.
+    pub const fn stop_load(&mut self) {
+        self.work = Work::Statuses;
+    }
+
     /// Pauses a board and its clock.
     pub fn pause(&mut self, node: usize) -> Result<()> {
         self.nodes[node].pause()
@@ -202,7 +207,7 @@ impl Cluster {
     /// Stops all writes and waits until the boards have the same log. Then it checks that the
     /// cluster accepts a write, and reads each register from each board.
     pub fn check_agreement(&mut self) -> Result<()> {
-        self.work = Work::Statuses;
+        self.stop_load();
         self.nodes.iter_mut().for_each(|node| node.status = None);
         self.run_until("boards agree", Self::agree)?;
         self.work = Work::Load;

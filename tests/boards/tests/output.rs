@@ -75,6 +75,8 @@ fn at_most_one_board_drives_the_output() -> Result<()> {
 fn a_board_whose_clock_stood_still_is_found() -> Result<()> {
     let mut cluster = Cluster::start(Firmware::MPS2_EXTRAS, 3, 42)?;
     let active = next_pulse(&mut cluster, None)?.node;
+    // Such a board also serves stale reads, which the clients would find first.
+    cluster.stop_load();
     cluster.connect(active, Cable::Unplugged)?;
     cluster.pause(active)?;
     next_pulse(&mut cluster, Some(active))?;
