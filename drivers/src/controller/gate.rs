@@ -9,7 +9,7 @@
 //!    when the lease began. Later ones do not count, so a stream cannot keep the gate closed.
 //! 3. The standbys are *settled*: the same is true of each one that responds. After an outage, the
 //!    leader also gives the silent ones an election timeout to respond.
-//! 4. The board hears no other machine, or has seen its own machine settle.
+//! 4. The board hears no other machine, or has seen its own machine drive.
 //! 5. After that, `control` has run, and the commands that it wanted then are applied.
 //!
 //! Without a pending command, all of this takes one more call of `control`.
@@ -40,8 +40,7 @@ pub(super) struct GateState {
     leader: Option<Term>,
     /// When the board last had a leader with a quorum.
     contact_at: Option<Instant>,
-    /// Whether it has been without one for longer than a failover, and has since neither settled as
-    /// the leader, nor seen one drive.
+    /// Whether it has been without one for longer than a failover, and no board has driven since.
     follows_outage: bool,
     /// Since when a leader waits for the standbys.
     waiting_since: Instant,
@@ -102,8 +101,9 @@ impl GateState {
         if has_contact {
             self.contact_at = Some(now);
         }
-        if raft.leader_report().is_some_and(|leader| leader.gate == Gate::Open) {
-            self.note_settled();
+        let own = raft.leads().map(|_| raft.gate());
+        if own.or(raft.leader_report().map(|leader| leader.gate)) == Some(Gate::Open) {
+            (self.follows_outage, self.has_seen_machine) = (false, true);
         }
 
         let has_lease = raft.gate() != Gate::Open && raft.could_drive(now);
@@ -119,10 +119,6 @@ impl GateState {
             Some(_) => EarlyCommands::Unchanged,
             None => EarlyCommands::All,
         };
-    }
-
-    const fn note_settled(&mut self) {
-        (self.follows_outage, self.has_seen_machine) = (false, true);
     }
 }
 
@@ -194,9 +190,6 @@ pub(super) fn begin_control<'a>(binding: &mut impl Binding<'a>) {
             return;
         }
         let are_others_settled = node.raft().is_current_leader(state.now) && state.are_others_settled(node.raft());
-        if are_others_settled {
-            state.gate.note_settled();
-        }
         let wanted = if state.gate.follows_outage { Gate::Settling } else { Gate::Closed };
         if gate != wanted {
             node.set_gate(wanted);

@@ -15,11 +15,13 @@ use crate::controller::warning::WarningKind;
 use crate::engine::clients::Read;
 use crate::plain::PlainNode;
 
-/// How many entries frames may be ahead of the state while another command waits. The log absorbs a
-/// burst of frames, but a flood would leave no space for a trip or a stop.
+/// How many entries frames may be ahead of the state if they may be lost, or while another command
+/// waits. The log absorbs a burst of frames, but a flood would leave no space for a trip or a stop.
 const FRAMES_AHEAD: u64 = 3;
-/// For this long after a loss, the frames that cause no stop go one at a time. A flood of them
-/// would otherwise saturate the bus, and delay the renewal of the lease.
+/// More frames than this behind a busy log are a flood. Those that cause no stop then go one at a
+/// time, because a saturated bus would delay the renewal of the lease.
+const FLOOD_BACKLOG: usize = 4;
+/// A flood has ended if there has been no such backlog for this long.
 const FLOOD_HOLD: Duration = Duration::from_millis(2000);
 
 /// Runs the ledger after a poll of the node. A board whose node does not run keeps no frames.
@@ -47,7 +49,6 @@ pub fn forward_commands<'a>(binding: &mut impl CommandBinding<'a>, queue: Comman
     let state = binding.state();
     state.has_work |= has_work;
     if let Some(input) = dropped {
-        state.ledger.flood_end = state.now() + FLOOD_HOLD;
         state.checks.note(input.address.warning(WarningKind::DROPPED_COMMAND, 0));
     }
     if let Some(cause) = cause {
@@ -103,7 +104,7 @@ impl CommandLedger<'_> {
         has_stop_command: bool,
     ) -> bool {
         let (mut command, mut has_appended) = (EncodedCommand::EMPTY, false);
-        while let Some(position) = self.queue.find(&|frame| frame.may_append && frame.appended < frame.count)
+        while let Some(position) = self.queue.find(&PendingFrame::is_due)
             && let Some(term) = node.raft().leads().filter(|_| has_caught_up(node.raft()))
         {
             // The filter needs the state after all earlier frames, or for a STOP all commands.
@@ -113,7 +114,8 @@ impl CommandLedger<'_> {
             let next = self.queue.get(position);
             let awaits_state = self.decoder.has_repeat_filter() && (has_one || next.is_stop && ahead > 0);
             let is_flood = self.now < self.state.flood_end && (next.may_be_lost || !has_stop_command);
-            if awaits_state || is_flood && has_one || must_yield && ahead >= FRAMES_AHEAD {
+            if awaits_state || is_flood && ahead > 0 || (must_yield || next.may_be_lost) && ahead >= FRAMES_AHEAD {
+                self.note_backlog(position);
                 break;
             }
             // Behind a frame that waits for its loss, a repeat has not yet met the filter.
@@ -126,11 +128,26 @@ impl CommandLedger<'_> {
                     self.queue.update(position, &|frame| frame.appended += 1);
                     has_appended = true;
                 }
-                Ok(()) => break,
+                Ok(()) => {
+                    self.note_backlog(position);
+                    break;
+                }
                 Err(cause) => self.discard(position, cause),
             }
         }
         has_appended
+    }
+
+    /// Finds a flood from this position on. Its frames that may be lost make way for a frame that
+    /// may not, which would otherwise expire behind them.
+    fn note_backlog(&mut self, position: usize) {
+        if self.queue.len() - position > FLOOD_BACKLOG {
+            self.state.flood_end = self.now + FLOOD_HOLD;
+        }
+        let is_urgent = |frame: &PendingFrame| frame.is_due() && !frame.may_be_lost && !frame.was_repeat;
+        if let Some(urgent) = self.queue.find(&is_urgent).filter(|urgent| urgent - position > FLOOD_BACKLOG) {
+            self.queue.update_before(urgent, &|frame| frame.may_append &= !frame.may_be_lost);
+        }
     }
 
     /// Gives up the frames that have expired, once a read has shown that they have no entry.

@@ -95,6 +95,13 @@ pub struct PendingFrame {
     pub(super) is_stop: bool,
 }
 
+impl PendingFrame {
+    /// Returns whether a leader has yet to append one of them.
+    pub(super) const fn is_due(&self) -> bool {
+        self.may_append && self.appended < self.count
+    }
+}
+
 /// A queue with its memory. Positions count from the oldest frame in the ledger.
 #[derive(Clone, Copy, Debug)]
 pub struct CommandQueue<'q> {

@@ -75,7 +75,9 @@ impl Oracle {
         }
         let is_connected = |other: usize| {
             let ([own, its], all) = ([board, other].map(|it| &self.places[it]), (1 << self.product.buses) - 1);
-            own.lost_buses | its.lost_buses != all && its.disturbed_at < start
+            // The program of a hung board has ended, although the watchdog has yet to reset it.
+            let runs = self.boards[other].cycled_at > its.disturbed_at;
+            own.lost_buses | its.lost_buses != all && its.disturbed_at < start && runs
         };
         let is_known = |frame: &Frame| frame.time < start && frame.keepers.iter().any(is_connected);
         if let Some(frame) = self.unsettled(board, is_known).filter(|_| self.boards[board].is_after_outage) {
