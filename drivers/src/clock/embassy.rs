@@ -65,7 +65,9 @@ impl Clock for NonstopEmbassyClock {
         EmbassyClock.now()
     }
 
-    fn sleep_until(&self, deadline: Instant) -> impl Future<Output = ()> {
-        EmbassyClock.sleep_until(deadline)
+    async fn sleep_until(&self, deadline: Instant) {
+        if let Some(timer) = EmbassyClock.timer(deadline) {
+            timer.await;
+        }
     }
 }
