@@ -17,9 +17,12 @@
 use core::mem::replace;
 
 use quoring_core::{Duration, Gate, Instant, LogIndex, Raft, Term};
+use quoring_ports::{Clock, Link, PolledStore};
 
 use super::binding::Binding;
 use super::cycle::ControllerState;
+use crate::engine::clients::Read;
+use crate::plain::PlainNode;
 
 /// A standby finds a loss within one expiry, and has its stop applied within another. One that
 /// takes longer is stuck, and must not keep the outputs off.
@@ -47,6 +50,9 @@ pub(super) struct GateState {
     /// What the maintenance part hears of the other boards.
     pub(super) neighbors: Neighbors,
     has_seen_machine: bool,
+    /// Whether another board drives, and the read that shows that after an outage.
+    pub(super) has_active_leader: bool,
+    read: Option<Read>,
     /// Until when a fault of the bus of the command inputs may be undetected.
     pub(super) command_bus_doubted_until: Instant,
 }
@@ -101,10 +107,6 @@ impl GateState {
         if has_contact {
             self.contact_at = Some(now);
         }
-        let own = raft.leads().map(|_| raft.gate());
-        if own.or(raft.leader_report().map(|leader| leader.gate)) == Some(Gate::Open) {
-            (self.follows_outage, self.has_seen_machine) = (false, true);
-        }
 
         let has_lease = raft.gate() != Gate::Open && raft.could_drive(now);
         let begins_lease = has_lease && (self.stage == GateStage::Idle || is_new_leader);
@@ -123,6 +125,32 @@ impl GateState {
 }
 
 impl ControllerState {
+    /// Returns whether no board has driven since the start of this one, or since its last outage.
+    #[cfg(feature = "testing")]
+    pub(crate) const fn follows_outage(&self) -> bool {
+        self.gate.follows_outage
+    }
+
+    /// Returns whether this standby's leader drives. A round can wait in a link through an outage,
+    /// so after one, or after a command without a reply, the standby must also complete a read.
+    fn follows_active_board(
+        &mut self,
+        node: &mut PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
+    ) -> bool {
+        let is_open = node.raft().leader_report().is_some_and(|leader| leader.gate == Gate::Open);
+        let mut read = self.gate.read.take().unwrap_or(Read::Begin);
+        if !is_open || !(self.gate.follows_outage || self.stop.has_doubt) {
+            return is_open;
+        }
+        let is_new = matches!(read, Read::Begin);
+        let result = node.poll_read(&mut read);
+        if result.is_none() {
+            self.gate.read = Some(read);
+            self.has_work |= is_new;
+        }
+        matches!(result, Some(Ok(_)))
+    }
+
     /// Returns whether the conditions 3 and 4 hold for this leader.
     fn are_others_settled(&self, raft: &Raft<'_>) -> bool {
         let (gate, settings) = (&self.gate, &self.checks.settings);
@@ -172,6 +200,10 @@ pub(super) fn follow_node<'a>(binding: &mut impl Binding<'a>) {
             state.decisions.newest = LogIndex::ZERO;
         }
         state.gate.follow_node(node.raft(), state.now, state.checks.settings.longest_gap);
+        state.gate.has_active_leader = state.follows_active_board(node);
+        if state.gate.has_active_leader || node.raft().leads().is_some() && node.raft().gate() == Gate::Open {
+            (state.gate.follows_outage, state.gate.has_seen_machine) = (false, true);
+        }
         if state.gate.early != EarlyCommands::Unchanged {
             state.stop.mark_early();
         }

@@ -35,9 +35,9 @@ pub fn forward_commands<'a>(binding: &mut impl CommandBinding<'a>, queue: Comman
         return;
     }
     let (early, must_yield) = (state.gate.early, state.stop.is_owed() || state.decisions.was_blocked);
-    let has_stop_command = state.checks.settings.has_stop_command;
+    let (has_stop_command, has_active_leader) = (state.checks.settings.has_stop_command, state.gate.has_active_leader);
     let outcome = binding.with_ledger(|node, ledger| {
-        ledger.follow_node(node, early);
+        ledger.follow_node(node, early, has_active_leader);
         let has_appended = ledger.append_frames(node, must_yield, has_stop_command);
         let was_reading = ledger.state.read.is_some();
         let cause = ledger.find_loss(node).or(ledger.find_overrun(has_stop_command));
@@ -65,6 +65,7 @@ impl CommandLedger<'_> {
         &mut self,
         node: &PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
         early: EarlyCommands,
+        has_active_leader: bool,
     ) {
         let raft = node.raft();
         self.admit_frames(raft, !node.is_restoring());
@@ -72,15 +73,13 @@ impl CommandLedger<'_> {
             (self.state.restored, self.state.was_away) = (node.last_restored(), true);
             self.overtake_all();
         }
-        match raft.leader_report().map(|leader| leader.gate) {
-            Some(Gate::Open) if take(&mut self.state.was_away) => {
-                self.queue.clear();
-                self.state.forgotten = ForgottenFrames::default();
-            }
-            // Nobody else may have heard these frames.
-            Some(Gate::Settling) => self.state.was_away = false,
-            _ => self.state.was_away &= raft.leads().is_none(),
+        if has_active_leader && take(&mut self.state.was_away) {
+            self.queue.clear();
+            self.state.forgotten = ForgottenFrames::default();
         }
+        // After an outage, nobody else may have heard these frames.
+        let is_settling = raft.leader_report().is_some_and(|leader| leader.gate == Gate::Settling);
+        self.state.was_away &= !is_settling && raft.leads().is_none();
 
         self.state.marks_early = early == EarlyCommands::All;
         // The gate does not wait longer than usual for a frame with a long expiry.
@@ -155,7 +154,8 @@ impl CommandLedger<'_> {
         &mut self,
         node: &mut PlainNode<'_, impl PolledStore, impl Link + ?Sized, impl Clock>,
     ) -> Option<StopCause> {
-        let awaits_leader = self.state.was_away && node.raft().leader_report().is_none();
+        let awaits_leader =
+            self.state.was_away && node.raft().leader_report().is_none_or(|leader| leader.gate == Gate::Open);
         if awaits_leader || self.find_expired(self.now).is_none() && !self.state.forgotten.have_expired(self.now) {
             self.state.read = None;
             return None;

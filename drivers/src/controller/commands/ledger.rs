@@ -15,8 +15,8 @@
 //!    the read, an unplugged standby would stop the machine on its return.
 //! 6. A full ledger only counts its oldest frame, and an entry without a match confirms such a
 //!    frame. Otherwise a burst would either lose a STOP or stop the machine.
-//! 7. After a start or a snapshot, a standby drops its frames if its leader drives. It may never
-//!    see their entries.
+//! 7. After a start or a snapshot, a standby drops its frames once it finds that its leader
+//!    drives. It may never see their entries.
 //! 8. The repeat filter sees the oldest frame before each entry, and when the board has caught up.
 //!    Otherwise a keypad's repeat would count as lost, once another command has changed the state.
 //!

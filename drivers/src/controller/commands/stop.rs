@@ -71,8 +71,8 @@ pub(in crate::controller) struct StopState {
     /// Whether a stop is still to be submitted, and the one that was.
     is_due: bool,
     request: Option<Request>,
-    /// Whether a forwarded command has got no reply, and the board has had no leader since.
-    has_doubt: bool,
+    /// Whether a forwarded command has got no reply, and it is open whether that needs a stop.
+    pub(in crate::controller) has_doubt: bool,
     /// The forwarded commands in flight, and how many of them the next lease waits for. They end in
     /// order.
     forwarded: u8,
@@ -158,13 +158,12 @@ impl ControllerState {
 /// Submits the stop, if the board owes it.
 pub(in crate::controller) fn submit_stop<'a>(binding: &mut impl Binding<'a>) {
     let may_submit = binding.with_node(|node, state| {
-        let leader = node.raft().leader_report();
-        if state.stop.has_doubt && (leader.is_some() || node.raft().is_current_leader(state.now())) {
+        // If the machine has run on without this board, the caller's error suffices.
+        state.stop.has_doubt &= !state.gate.has_active_leader;
+        let follows_closed_gate = node.raft().leader_report().is_some_and(|leader| leader.gate != Gate::Open);
+        if state.stop.has_doubt && (follows_closed_gate || node.raft().is_current_leader(state.now())) {
             state.stop.has_doubt = false;
-            // If the machine has run on without this board, the caller's error suffices.
-            if leader.is_none_or(|leader| leader.gate != Gate::Open) {
-                state.owe_stop(StopCause::UnansweredCommand);
-            }
+            state.owe_stop(StopCause::UnansweredCommand);
         }
         // A command that has waited for a leader is slower than a frame, and may undo a later STOP.
         if state.ledger.has_stop_frame && state.stop.early > 0 && !state.stop.is_owed() {

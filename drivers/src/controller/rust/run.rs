@@ -215,6 +215,11 @@ impl<'a, S: TypedState, B: Board, const BYTES: usize, const FRAME: usize, const 
         self.shared.checks.settings.longest_gap
     }
 
+    #[cfg(feature = "testing")]
+    pub(crate) const fn follows_outage(&self) -> bool {
+        self.shared.follows_outage()
+    }
+
     /// Returns what is wrong with the board, as of the last cycle.
     pub fn report(&self) -> Report {
         let reason = self.reason();

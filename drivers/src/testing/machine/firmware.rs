@@ -99,8 +99,8 @@ pub(super) struct Observed {
     pub(super) machine_id: Option<ClusterId>,
     pub(super) inherited: EntryId,
     pub(super) could_drive: bool,
-    /// Whether it leads, or has heard a heartbeat of its leader.
-    pub(super) knows_gate: bool,
+    /// Whether it has yet to see a board drive.
+    pub(super) follows_outage: bool,
     /// In the time of the machine.
     pub(super) lease_end: Instant,
     pub(super) election_timeout: Duration,
@@ -192,9 +192,7 @@ async fn main<S: TypedState + Default, const BYTES: usize, const FRAME: usize>(
             could_drive: controller
                 .node()
                 .is_some_and(|node| node.raft().could_drive(ChipClock(Rc::clone(chip)).now())),
-            knows_gate: controller
-                .node()
-                .is_some_and(|node| node.raft().leads().is_some() || node.raft().leader_report().is_some()),
+            follows_outage: controller.follows_outage(),
             lease_end: chip.machine_time(lease_end),
             election_timeout: controller.election_timeout(),
             longest_gap: controller.longest_gap(),

@@ -89,7 +89,7 @@ impl<S> Machine<S> {
         self.wait("the condition has not come true", condition)
     }
 
-    /// Runs until a board is active, and all boards on a bus have its state and a heartbeat. If no
+    /// Runs until a board is active, and all boards on a bus have its state and know that. If no
     /// board of a machine with a witness is missing, it also runs until any one of them may fail.
     #[track_caller]
     pub fn run_until_ready(&self) -> Duration {
@@ -105,7 +105,8 @@ impl<S> Machine<S> {
             let goal = goal.insert(goal.filter(|goal| goal.term == active.term).unwrap_or(active));
             let is_ready = |board: usize| {
                 if Some(board) != self.cabinet.witness {
-                    let status = self.slot(board).observed.get().filter(|it| it.knows_gate).and(self.status(board));
+                    let status =
+                        self.slot(board).observed.get().filter(|it| !it.follows_outage).and(self.status(board));
                     return status.is_some_and(|it| !it.is_recovering && it.applied >= goal.last);
                 }
                 // Only the leader knows whether the witness counts, and notices a change late.

@@ -124,6 +124,17 @@ fn a_stop_without_a_reply_in_an_outage_takes_effect_after_it() {
     }
 }
 
+/// The first round after the repair has waited in the old leader, and still says that it drives.
+#[test]
+fn a_stop_without_a_reply_on_a_cut_bus_takes_effect_after_the_repair() {
+    for (seed, role) in (0..4).flat_map(|seed| [(seed, 1), (seed, 2)]) {
+        let (machine, boards) = running_with(derived(3, BUS), seed);
+        machine.cut_bus(0);
+        assert!(machine.run_task(boards[role], async |handle| handle.submit(Command::Switch(false)).await).is_err());
+        assert_no_start(&machine, || machine.restore_bus(0));
+    }
+}
+
 #[test]
 fn a_handover_is_much_shorter_than_a_failover() {
     let (machine, [active, standby, _]) = running(7);

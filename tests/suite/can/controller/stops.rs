@@ -91,6 +91,24 @@ fn a_frame_that_may_be_lost_causes_no_stop() {
 }
 
 #[test]
+fn a_flood_of_frames_that_may_be_lost_makes_way_for_the_others() {
+    const COMMANDS: &[CommandInput<Command>] = &[
+        CommandInput::new(SWITCH, 1, |data| Some(Command::Switch(data[0] == 1))),
+        CommandInput::new(NOTE, 1, |data| Some(Command::Note(data[0].into()))).may_be_lost(),
+    ];
+    let (machine, _) = running_with(FAST.with_commands(COMMANDS), 4);
+    for is_on in [false, true].repeat(5) {
+        machine.send(SWITCH, &[is_on.into()]);
+        for note in 0..100 {
+            machine.send(NOTE, &[note]);
+            machine.run_for(ms(4));
+        }
+        assert_eq!(machine.is_pin_on(), is_on, "{machine}");
+    }
+    assert_eq!(stops(&machine), []);
+}
+
+#[test]
 fn an_expiry_below_the_longest_gap_is_refused() {
     const COMMANDS: &[CommandInput<Command>] = &[CommandInput::new(SWITCH, 0, |_| Some(Command::Stop)).within(ms(100))];
     assert_found(&["0x210", "`within`", "`may_be_lost`"], || blank(FAST.with_commands(COMMANDS), 5).commission());

@@ -80,6 +80,6 @@ fn a_successor_that_becomes_unhealthy_prolongs_a_handover() {
         machine.inject(FieldFault::MissingInputs((old + 1) % 5), ms(3000));
         machine.run_for(ms(5000));
     };
-    assert_found(&["rule B is broken"], || _ = machine.check_availability(|| (10..120).step_by(5).for_each(hand_over)));
+    assert_found(&["rule B is broken"], || _ = machine.check_availability(|| (0..160).step_by(2).for_each(hand_over)));
     variant.assert_outputs_return(&machine);
 }
