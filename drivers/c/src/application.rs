@@ -24,8 +24,9 @@ pub struct Application {
 
 /// A controller, which must see the entries.
 pub trait ApplyHook {
-    /// Lets `app` apply an entry.
-    fn apply(&self, app: &Application, entry: &PlainEntry<'_>, raft: &Raft<'_>) -> Response;
+    /// Lets `app` apply an entry. It is a copy, so that a node without a controller need not build
+    /// it in memory.
+    fn apply(&self, app: &Application, entry: PlainEntry<'_>, raft: &Raft<'_>) -> Response;
 }
 
 /// The work of an addition after each poll.
@@ -56,6 +57,7 @@ impl RawEntry {
 }
 
 impl StateMachine for &Application {
+    #[inline(always)] // A call would need the whole entry in memory.
     fn apply(&mut self, entry: &PlainEntry<'_>) -> Response {
         self.entry.set(RawEntry::of(entry.context()));
         let mut response = [0; RESPONSE_LIMIT];

@@ -126,7 +126,7 @@ impl GateState {
 
 impl ControllerState {
     /// Returns whether no board has driven since the start of this one, or since its last outage.
-    #[cfg(feature = "testing")]
+    #[cfg(all(feature = "testing", feature = "controller"))]
     pub(crate) const fn follows_outage(&self) -> bool {
         self.gate.follows_outage
     }

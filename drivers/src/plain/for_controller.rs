@@ -46,6 +46,7 @@ impl<'a, S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'a, S, L, C> {
     /// Appends a command of a stream to the log of this leader. It is never forwarded or repeated.
     pub(crate) fn try_propose_in_stream(&mut self, request: &RequestId, command: &[u8]) -> Result<EntryId, Refused> {
         let now = self.front.now();
-        self.front.step_core(|raft| raft.propose_request(now, Kind::Stream, request, command))
+        // A second caller of `propose_request` would keep it from being inlined for the sessions.
+        self.front.step_core(|raft| raft.propose_batch(now, Kind::Stream, [(*request, command)].into_iter()))
     }
 }

@@ -128,6 +128,7 @@ pub trait StateMachine {
 }
 
 /// A committed command.
+#[derive(Clone, Copy)]
 pub struct PlainEntry<'e> {
     command: &'e [u8],
     context: CommandContext,

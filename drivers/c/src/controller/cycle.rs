@@ -187,17 +187,14 @@ fn bus_status(binding: &mut CBinding, bus: u8) -> Option<LinkStatus> {
 
 impl ApplyHook for Tables {
     /// Shows the entry to the ledger, and its response to the command slots.
-    fn apply(&self, mut app: &Application, entry: &PlainEntry<'_>, raft: &Raft<'_>) -> Response {
-        let Ok(mut binding) = CBinding::new(self.parts.binding.get()) else { return app.apply(entry) };
-        if let Some(code) = binding.tables.parts.queue.get() {
-            (code.note_entry)(&mut binding, raft, entry);
+    fn apply(&self, mut app: &Application, entry: PlainEntry<'_>, raft: &Raft<'_>) -> Response {
+        if let Some(code) = self.parts.queue.get()
+            && let Ok(mut binding) = CBinding::new(self.parts.binding.get())
+        {
+            (code.note_entry)(&mut binding, raft, &entry);
         }
-        let response = app.apply(entry);
-        commands::note_applied(
-            binding.tables,
-            EntryId { term: entry.term(), index: entry.context().index() },
-            &response,
-        );
+        let response = app.apply(&entry);
+        commands::note_applied(self, EntryId { term: entry.term(), index: entry.context().index() }, &response);
         response
     }
 }
