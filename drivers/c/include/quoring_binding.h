@@ -55,7 +55,7 @@ typedef struct {
 /* ---- The state ------------------------------------------------------------------------------- */
 
 /* A queued frame takes this many bytes besides its data, and this many words of 64 bits. */
-enum { QUORING_QUEUED_HEADER = 3, QUORING_PENDING_WORDS = 3 };
+enum { QUORING_QUEUED_HEADER = 3, QUORING_PENDING_WORDS = 4 };
 
 typedef struct {
     uint8_t *rows;

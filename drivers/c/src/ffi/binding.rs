@@ -119,7 +119,7 @@ impl<Parts, Timer, Command> RawTables<Parts, Timer, Command> {
 }
 
 /// `QUORING_PENDING_WORDS`
-pub(super) const PENDING_WORDS: usize = 3;
+pub(super) const PENDING_WORDS: usize = 4;
 
 type MaskFilter = Option<unsafe extern "C" fn(u8, u32, u32, u8, Callback) -> Code>;
 type ExactFilter = Option<unsafe extern "C" fn(u8, u32, u8, Callback) -> Code>;

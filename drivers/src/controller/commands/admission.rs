@@ -1,8 +1,9 @@
 //! How a new frame enters the ledger, and what a full ledger gives up for it.
 
+use core::cmp::Ordering;
 use core::mem::take;
 
-use quoring_core::{Duration, Instant, Raft, Refused, RequestId};
+use quoring_core::{Duration, Instant, LogIndex, Raft, Refused, RequestId, Term};
 
 use super::ledger::{CommandLedger, EncodedCommand, NEXT_LEADER, NoCommand, digest, digest_bit, has_caught_up};
 use super::queue::{PendingFrame, QueuedFrame};
@@ -80,10 +81,12 @@ impl CommandLedger<'_> {
         // A driver that polls two buses can deliver a frame one cycle after its entry.
         let may_be_late = state.late_digests != 0 && state.heard_after <= state.late_at;
         let may_be_lost = input.may_be_lost || may_be_late && state.late_digests & digest_bit(digest) != 0;
+        let term = state.leader.unwrap_or(NEXT_LEADER);
         let mut new = PendingFrame {
             deadline: state.heard_after + expiry,
             digest,
-            term: state.leader.unwrap_or(NEXT_LEADER),
+            term,
+            log_end: self.log_end_in(raft, term),
             count: 1,
             appended: 0,
             may_append: !may_be_late,
@@ -95,16 +98,28 @@ impl CommandLedger<'_> {
         if let Some(repeated) = self.repeated_by(&new, position) {
             let old = self.queue.get(repeated);
             new.term = new.term.min(old.term);
+            new.log_end = self.log_end_in(raft, new.term);
             new.is_early |= old.is_early;
             self.queue.update(position, &|frame| *frame = new);
             self.queue.remove(repeated);
         } else if let Some(last) =
             position.checked_sub(1).filter(|&last| can_share(&self.queue.get(last), &new, expiry))
         {
-            self.queue.update(last, &|frame| frame.count += 1);
+            self.queue.update(last, &|frame| (frame.count, frame.log_end) = (frame.count + 1, new.log_end));
             self.queue.remove(position);
         } else {
             self.queue.update(position, &|frame| *frame = new);
+        }
+    }
+
+    /// Returns up to which index the entries of a term precede a new frame. The entries that a
+    /// standby has got in this cycle may be newer, but a leader's own are for older commands.
+    fn log_end_in(&self, raft: &Raft<'_>, term: Term) -> LogIndex {
+        match self.state.log_end.term.cmp(&term) {
+            _ if raft.leads() == Some(term) => raft.last(),
+            Ordering::Less => LogIndex::ZERO,
+            Ordering::Equal => self.state.log_end.index,
+            Ordering::Greater => LogIndex::CEILING,
         }
     }
 

@@ -2,10 +2,10 @@
 
 use core::mem::take;
 
-use quoring_core::{Duration, Gate, Instant, Raft};
+use quoring_core::{Duration, EntryId, Gate, Instant, LogIndex, Raft};
 use quoring_ports::{Clock, Link, PolledStore};
 
-use super::ledger::{CommandLedger, EncodedCommand, ForgottenFrames, has_caught_up};
+use super::ledger::{CommandLedger, EncodedCommand, ForgottenFrames, has_caught_up, next_entry};
 use super::queue::{CommandQueue, PendingFrame};
 use super::report_oversized_command;
 use super::stop::StopCause;
@@ -36,9 +36,11 @@ pub fn forward_commands<'a>(binding: &mut impl CommandBinding<'a>, queue: Comman
     }
     let (early, must_yield) = (state.gate.early, state.stop.is_owed() || state.decisions.was_blocked);
     let (has_stop_command, has_active_leader) = (state.checks.settings.has_stop_command, state.gate.has_active_leader);
+    // In a full log, frames would take each free place before the stop.
+    let awaits_stop = state.stop.is_submitted();
     let outcome = binding.with_ledger(|node, ledger| {
         ledger.follow_node(node, early, has_active_leader);
-        let has_appended = ledger.append_frames(node, must_yield, has_stop_command);
+        let has_appended = !awaits_stop && ledger.append_frames(node, must_yield, has_stop_command);
         let was_reading = ledger.state.read.is_some();
         let cause = ledger.find_loss(node).or(ledger.find_overrun(has_stop_command));
         ledger.end_cycle(node.raft());
@@ -91,7 +93,7 @@ impl CommandLedger<'_> {
             frame.may_append &= self.now <= frame.deadline;
         });
         if has_caught_up(raft) && !node.is_restoring() {
-            self.drop_repeats(raft.term(), raft.applied() < raft.last());
+            self.drop_repeats(next_entry(raft), raft.applied() < raft.last());
         }
     }
 
@@ -111,14 +113,16 @@ impl CommandLedger<'_> {
             let has_forgotten = self.state.forgotten.count > 0 && ahead > 0;
             let has_one = has_forgotten || self.queue.find(&|frame| frame.appended > 0).is_some();
             let next = self.queue.get(position);
-            let awaits_state = self.decoder.has_repeat_filter() && (has_one || next.is_stop && ahead > 0);
+            let is_repeat = self.decoder.is_repeat(&self.queue.frame(position));
+            let awaits_state = self.decoder.has_repeat_filter() && (has_one || next.is_stop && ahead > 0)
+                || is_repeat && !next.can_filter_before(next_entry(node.raft()));
             let is_flood = self.now < self.state.flood_end && (next.may_be_lost || !has_stop_command);
             if awaits_state || is_flood && ahead > 0 || (must_yield || next.may_be_lost) && ahead >= FRAMES_AHEAD {
                 self.note_backlog(position);
                 break;
             }
             // Behind a frame that waits for its loss, a repeat has not yet met the filter.
-            if self.decoder.is_repeat(&self.queue.frame(position)) {
+            if is_repeat {
                 self.queue.remove(position);
                 continue;
             }
@@ -165,7 +169,7 @@ impl CommandLedger<'_> {
         self.state.read = None;
         result.ok()?;
 
-        self.drop_repeats(node.raft().term(), false);
+        self.drop_repeats(EntryId { term: node.raft().term(), index: LogIndex::CEILING }, false);
         let mut is_lost = self.state.forgotten.have_expired(begin);
         if is_lost {
             (self.state.forgotten, self.state.dropped) = (ForgottenFrames::default(), Some(0));
@@ -223,6 +227,8 @@ impl CommandLedger<'_> {
             self.queue.find(&|frame| frame.is_stop && (!frame.was_repeat || raft.leads().is_some())).is_some();
         // A board that may not see its entries must not hold back a leader that has been there.
         self.state.has_early_frames &= !self.state.was_away || raft.leader_report().is_none();
-        self.state.heard_after = self.state.heard_after.max(self.state.drained_at);
+        if self.state.drained_at > self.state.heard_after {
+            (self.state.heard_after, self.state.log_end) = (self.state.drained_at, raft.last_inherited());
+        }
     }
 }

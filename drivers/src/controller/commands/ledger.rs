@@ -19,6 +19,8 @@
 //!    drives. It may never see their entries.
 //! 8. The repeat filter sees the oldest frame before each entry, and when the board has caught up.
 //!    Otherwise a keypad's repeat would count as lost, once another command has changed the state.
+//! 9. That state includes all entries that the log had when the frame arrived. Otherwise a board
+//!    that has missed a START would take the STOP after it for a repeat.
 //!
 //! This file applies the rules for an entry, `admission` those for a new frame, and `forward` those
 //! of each cycle.
@@ -102,6 +104,8 @@ pub struct LedgerState {
     pub(super) restored: LogIndex,
     /// The new frames have arrived after this time.
     pub(super) heard_after: Instant,
+    /// The last entry that the board had got from a leader by then.
+    pub(super) log_end: EntryId,
     /// When the ports were last found empty.
     pub(super) drained_at: Instant,
     /// The term of the known leader, and the term that this board leads.
@@ -201,12 +205,13 @@ impl CommandLedger<'_> {
     /// Handles an entry that the node is about to apply.
     #[inline(never)]
     pub fn note_entry(&mut self, raft: &Raft<'_>, entry: &PlainEntry<'_>) {
-        let (term, replayed) = (entry.term(), self.state.replayed);
-        if (term, entry.context().index()) <= (replayed.term, replayed.index) {
+        let term = entry.term();
+        let id = EntryId { term, index: entry.context().index() };
+        if id <= self.state.replayed {
             return;
         }
         self.admit_frames(raft, true);
-        self.drop_repeats(term, entry.request().is_some());
+        self.drop_repeats(id, entry.request().is_some());
         let is_own = self.state.leads == Some(term);
         match entry.request() {
             None => self.confirm(digest(raft, entry.command()), term, is_own),
@@ -263,10 +268,10 @@ impl CommandLedger<'_> {
         self.queue.update_all(&|frame| frame.may_append = false);
     }
 
-    /// Removes the oldest frames while the state reflects them, as of an entry of this term. All
+    /// Removes the oldest frames while the state reflects them, before the `next` entry. All
     /// boards decide that alike, because they have applied the same frames before. If another
     /// command `is_pending`, that may be a START, so a STOP stays.
-    pub(super) fn drop_repeats(&self, term: Term, is_pending: bool) {
+    pub(super) fn drop_repeats(&self, next: EntryId, is_pending: bool) {
         if self.state.forgotten.count > 0 || !self.decoder.has_repeat_filter() {
             return;
         }
@@ -274,7 +279,7 @@ impl CommandLedger<'_> {
             while let Some(position) = self.queue.find(&|frame| frame.may_be_lost == may_be_lost)
                 && let frame = self.queue.get(position)
                 && frame.appended == 0
-                && frame.term <= term
+                && frame.can_filter_before(next)
                 && !(frame.is_stop && is_pending)
                 && self.decoder.is_repeat(&self.queue.frame(position))
             {
@@ -291,6 +296,11 @@ pub(super) fn digest(raft: &Raft<'_>, command: &[u8]) -> u32 {
 
 pub(super) const fn digest_bit(digest: u32) -> u32 {
     1 << (digest % u32::BITS)
+}
+
+/// Returns the position of the entry that a board applies next, once it has caught up.
+pub(super) fn next_entry(raft: &Raft<'_>) -> EntryId {
+    EntryId { term: raft.term(), index: raft.applied().next() }
 }
 
 /// Returns whether a leader has applied all inherited entries, or a standby all entries that it has

@@ -14,7 +14,7 @@ use core::cell::Cell;
 use core::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use core::sync::atomic::{AtomicU8, AtomicU32};
 
-use quoring_core::{Instant, Term};
+use quoring_core::{EntryId, Instant, LogIndex, Term};
 
 use crate::controller::inputs::{InputReceiver, ReceivedFrame};
 use crate::controller::{CLASSIC_DATA, FD_DATA};
@@ -80,6 +80,8 @@ pub struct PendingFrame {
     pub(super) digest: u32,
     /// The first term whose entries can confirm them.
     pub(super) term: Term,
+    /// The last entry of that term which the log had before the newest of them arrived.
+    pub(super) log_end: LogIndex,
     pub(super) count: u8,
     /// How many of them this board has appended in the term that it leads.
     pub(super) appended: u8,
@@ -99,6 +101,11 @@ impl PendingFrame {
     /// Returns whether a leader has yet to append one of them.
     pub(super) const fn is_due(&self) -> bool {
         self.may_append && self.appended < self.count
+    }
+
+    /// Returns whether the state before this entry is new enough for the repeat filter.
+    pub(super) fn can_filter_before(&self, next: EntryId) -> bool {
+        EntryId { term: self.term, index: self.log_end } < next
     }
 }
 

@@ -1,5 +1,6 @@
 //! A command frame takes effect, or the stop command does.
 
+use quoring::Role;
 use quoring::parts::controller::{BoardReason, MaintenanceFrame};
 
 use super::*;
@@ -159,6 +160,61 @@ fn a_repeat_is_not_applied_behind_a_lost_frame() {
     machine.set_input(Input::optional(NOTE, 2, TIMEOUT), &[1, 0], ms(25));
     assert_no_start(&machine, || restore_all(&machine));
     assert_eq!(machine.state().notes, 0);
+}
+
+/// The state on the standby still says "off" when it hears the STOP.
+#[test]
+fn a_stop_is_no_repeat_while_a_missed_start_waits_in_the_log() {
+    let settings = FAST.with_repeat_filter(|pump, command| matches!(command, Command::Switch(on) if *on == pump.is_on));
+    let (machine, [active, standby, other]) = running_with(settings, 11);
+    let last = || machine.status(standby).map(|status| status.last);
+    machine.send(SWITCH, &[0]);
+    machine.run_for(ms(300));
+    machine.cut_power(other);
+    machine.unplug(standby);
+    machine.send(SWITCH, &[1]);
+    machine.run_for(ms(5));
+    machine.plug(standby);
+    let start = machine.status(active).map(|status| status.last);
+    machine.run_until(|| last() == start);
+    machine.cut_power(active);
+    assert!(machine.status(standby).is_some_and(|status| status.applied < status.last), "{machine}");
+    assert_no_start(&machine, || {
+        machine.run_for(ms(25));
+        machine.send(SWITCH, &[0]);
+        machine.run_for(ms(5));
+        machine.restore_power(other);
+    });
+    assert_eq!((machine.active(), stops(&machine)), (Some(standby), vec![StopCause::LostFrame]));
+}
+
+/// The leader changes while a standby catches up from a snapshot, which can fill the log. That
+/// depends on the timing, so the test searches for runs in which the frames expire.
+#[test]
+fn frames_do_not_overtake_the_stop_in_a_full_log() {
+    let stops_first = |seed: u64| {
+        let (machine, [active, standby, successor]) = running_with(FAST.with_bus_load(20), seed);
+        machine.allow_flash_wear();
+        let mut notes = 1_u16..;
+        let mut send_until = |limit: usize, is_done: &dyn Fn() -> bool| {
+            notes.by_ref().take(limit).any(|note| {
+                machine.send(NOTE, &note.to_le_bytes());
+                machine.run_for(ms(25));
+                is_done()
+            })
+        };
+        machine.cut_power(standby);
+        send_until(300, &|| false);
+        machine.restore_power(standby);
+        send_until(20, &|| false);
+        restart(&machine, active);
+        send_until(150, &|| machine.report(successor).is_some_and(|report| report.stop.is_some())).then_some(())?;
+        let status = machine.status(successor).filter(|status| status.role == Role::Leader)?;
+        let in_log = machine.state().notes + status.last.since(status.applied) as u16;
+        let has_ended = || !machine.state().is_on || machine.state().notes > in_log;
+        Some(send_until(150, &has_ended) && !machine.state().is_on)
+    };
+    assert_eq!(Vec::from_iter((0..30).filter_map(stops_first).take(3)), [true; 3]);
 }
 
 #[test]
