@@ -124,6 +124,8 @@ pub struct LedgerState {
     /// Until when the frames count as a flood.
     pub(super) flood_end: Instant,
     pub(super) has_oversized: bool,
+    /// Whether the log has refused a frame in this cycle, or since the board has owed the stop.
+    pub(super) is_log_full: bool,
     /// Whether a leader has had no space for a frame that it has not appended.
     pub(super) has_overflowed: bool,
     /// Whether the frames so far have arrived while the node started.

@@ -81,11 +81,7 @@ pub(in crate::controller) struct StopState {
 
 impl StopState {
     pub(in crate::controller) const fn is_owed(&self) -> bool {
-        self.is_due || self.is_submitted()
-    }
-
-    pub(super) const fn is_submitted(&self) -> bool {
-        self.request.is_some()
+        self.is_due || self.request.is_some()
     }
 
     pub(in crate::controller) const fn has_forwarded(&self) -> bool {

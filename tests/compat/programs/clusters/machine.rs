@@ -347,7 +347,7 @@ mod update {
             for offset in 0..3 {
                 let mut machine = Machine::commission(equipment, [OLD; 3], Stage::First);
                 let first = machine.active() + offset;
-                // The guide updates it last. Otherwise a board with 0.1.6 takes over, and keeps few frames.
+                // Unless it is last, as in the guide, 0.1.6 takes over and drops frames.
                 let period = if offset == 1 { 25_000 } else { 140_000 };
                 for board in [0, 1, 2].map(|step| (first + step) % 3) {
                     machine.rack.panel = Some(Panel { id: DOSE, period, sum: 0 });
