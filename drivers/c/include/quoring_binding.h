@@ -66,7 +66,7 @@ typedef struct {
     int (*add_filter)(uint8_t bus, uint32_t id, uint32_t mask, uint8_t flags, void (*on_overrun)(void));
     int (*add_exact_filter)(uint8_t bus, uint32_t id, uint8_t flags, void (*on_overrun)(void));
     void (*on_overrun)(void);
-    uint32_t counters[7];
+    uint32_t counters[9];
     bool has_filters;
     uint8_t ignored_size;
     uint16_t ignored_input;

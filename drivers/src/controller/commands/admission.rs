@@ -17,6 +17,7 @@ impl CommandLedger<'_> {
     /// `has_state`, the product's state is partly replaced.
     pub(super) fn admit_frames(&mut self, raft: &Raft<'_>, has_state: bool) {
         let refused = self.queue.take_refused();
+        self.skip(self.queue.take_skipped());
         // A board that starts has not promised to hear. But it must not keep a START without the
         // STOP after it.
         if take(&mut self.state.is_starting) {
@@ -137,6 +138,7 @@ impl CommandLedger<'_> {
     /// Frees a row: one whose loss is harmless, or else the oldest.
     fn make_space(&mut self, raft: &Raft<'_>) {
         if let Some(position) = self.queue.find(&|frame| frame.may_be_lost && frame.appended == 0) {
+            self.skip(self.queue.get(position).count.into());
             return self.discard(position, NoCommand::Refused);
         }
         let oldest = self.queue.get(0);
@@ -149,6 +151,14 @@ impl CommandLedger<'_> {
                 self.queue.update(position, &|frame| frame.count = frame.count.saturating_add(oldest.count))
             }
             None => self.forget(raft, oldest.count.into(), oldest.appended.into(), oldest.deadline),
+        }
+    }
+
+    /// Notes frames that may be lost and have found no space. They may still get entries.
+    fn skip(&mut self, count: u32) {
+        if count > 0 {
+            self.state.skipped = self.state.skipped.saturating_add(count);
+            self.state.skipped_until = self.now + self.state.default_expiry;
         }
     }
 

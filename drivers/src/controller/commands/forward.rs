@@ -30,7 +30,7 @@ pub fn forward_commands<'a>(binding: &mut impl CommandBinding<'a>, queue: Comman
     let state = binding.state();
     if !state.runs() {
         queue.clear();
-        _ = (queue.take_refused(), queue.take_overrun());
+        _ = (queue.take_refused(), queue.take_skipped(), queue.take_overrun());
         state.ledger.heard_after = state.now();
         return;
     }
@@ -95,6 +95,9 @@ impl CommandLedger<'_> {
         });
         if has_caught_up(raft) && !node.is_restoring() {
             self.drop_repeats(next_entry(raft), raft.applied() < raft.last());
+            if self.now > self.state.skipped_until {
+                self.state.skipped = 0;
+            }
         }
     }
 

@@ -14,7 +14,8 @@
 //! 5. A frame is lost if it has expired, and a read that began after that shows no entry. Without
 //!    the read, an unplugged standby would stop the machine on its return.
 //! 6. A full ledger only counts its oldest frame, and an entry without a match confirms such a
-//!    frame. Otherwise a burst would either lose a STOP or stop the machine.
+//!    frame. Otherwise a burst would either lose a STOP or stop the machine. Frames that may be
+//!    lost are counted apart and confirmed first, or their entries would hide a lost STOP.
 //! 7. After a start or a snapshot, a standby drops its frames once it finds that its leader
 //!    drives. It may never see their entries.
 //! 8. The repeat filter sees the oldest frame before each entry, and when the board has caught up.
@@ -112,6 +113,9 @@ pub struct LedgerState {
     pub(super) leader: Option<Term>,
     pub(super) leads: Option<Term>,
     pub(super) forgotten: ForgottenFrames,
+    /// The frames that may be lost and have found no space, and when the newest one expires.
+    pub(super) skipped: u32,
+    pub(super) skipped_until: Instant,
     /// One bit for the digest of each entry without a match, in and after the cycle at `late_at`.
     pub(super) late_digests: u32,
     pub(super) late_at: Instant,
@@ -257,6 +261,7 @@ impl CommandLedger<'_> {
                 (frame.count, frame.appended) = (frame.count - 1, frame.appended.saturating_sub(1));
             }),
             Some(position) => self.queue.remove(position),
+            None if self.state.skipped > 0 && !is_own => self.state.skipped -= 1,
             None if self.state.forgotten.count > 0 => self.state.forgotten.confirm(),
             None if is_own => {}
             None => {

@@ -29,8 +29,10 @@ pub struct QueueCounters {
     heard: AtomicU32,
     admitted: AtomicU32,
     removed: AtomicU32,
-    /// The frames that have found no space, and the overruns of the hardware.
+    /// The frames that have found no space: those that must not be lost, and the others.
     refused: EventCount,
+    skipped: EventCount,
+    /// The overruns of the hardware.
     overruns: EventCount,
 }
 
@@ -157,7 +159,7 @@ impl<'q> CommandQueue<'q> {
         let heard = self.counters.heard.load(Relaxed);
         let used = heard.wrapping_sub(self.counters.removed.load(Acquire)) as usize;
         if may_be_lost && used >= self.ledger_capacity() {
-            return;
+            return self.counters.skipped.note();
         }
         if used >= self.pending.len() {
             return self.counters.refused.note();
@@ -173,6 +175,11 @@ impl<'q> CommandQueue<'q> {
     /// Returns how many frames have found no space since the last call.
     pub(super) fn take_refused(&self) -> u32 {
         self.counters.refused.take()
+    }
+
+    /// Returns the same for the frames that may be lost.
+    pub(super) fn take_skipped(&self) -> u32 {
+        self.counters.skipped.take()
     }
 
     /// Returns whether the hardware has lost a frame since the last call.

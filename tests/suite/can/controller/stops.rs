@@ -231,6 +231,30 @@ fn more_frames_than_the_ledger_holds_stop_the_machine() {
     assert_eq!(stops(&machine), [StopCause::LostFrame; 2]);
 }
 
+/// The ledgers of the standbys overflow, and only count the STOP that the leader has missed.
+#[test]
+fn the_entry_of_a_dropped_frame_does_not_confirm_a_counted_stop() {
+    const COMMANDS: &[CommandInput<Command>] = &[
+        CommandInput::new(SWITCH, 1, |data| Some(Command::Switch(data[0] == 1))),
+        CommandInput::new(NOTE, 1, |data| Some(Command::Note(data[0].into()))),
+        CommandInput::new(SAMPLE, 0, |_| Some(Command::Idle)).may_be_lost(),
+    ];
+    for notes in [56, 57, 60] {
+        let machine = blank(SETTINGS.with_commands(COMMANDS), 13).with_flash(SEPARATE_BANK);
+        machine.commission();
+        let [active, ..] = switch_on(&machine);
+        machine.unplug(active);
+        machine.send(SWITCH, &[0]);
+        machine.run_for(ms(2));
+        machine.plug(active);
+        machine.send(SAMPLE, &[]);
+        machine.run_for(ms(1));
+        (1..=notes).for_each(|note| machine.send(NOTE, &[note]));
+        machine.run_for(seconds(5));
+        assert!(!machine.is_pin_on(), "{notes} notes: {machine}");
+    }
+}
+
 #[test]
 fn no_older_frame_follows_the_stop_for_an_overrun() {
     let (machine, _) = running_with(FAST.with_repeat_filter(|_, _| false), 10);
