@@ -105,7 +105,7 @@ typedef struct {
     quoring_warning_t warning;
     uint8_t pressed; /* the button that a maintenance tool has pressed */
     uint8_t stop;    /* the cause of the last stop */
-    uint64_t memory[88];
+    uint64_t memory[89];
 } quoring_program_t;
 
 typedef struct {

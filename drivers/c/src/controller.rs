@@ -36,7 +36,7 @@ use crate::node::STOPPED;
 use crate::timeouts::RawFlashTiming;
 
 /// The size of `memory` in `quoring_program_t`.
-const MEMORY: usize = 704;
+const MEMORY: usize = 712;
 
 /// `quoring_tables_t`
 pub type Tables = RawTables<Parts, TimerState, CommandState>;
