@@ -8,8 +8,12 @@ use futures_lite::future::block_on;
 use quoring::clock::system::SystemClock;
 use quoring::mutex::NoopRawMutex;
 use quoring::transport::can::{Can, CanBuffers, CanConfig, SocketCan};
-use quoring::{Clock, Config, NodeSet, Transport};
+use quoring::{Clock, Config, Duration, NodeSet, Transport};
 use quoring_kit::{CLUSTER, leak, ms, node_id};
+
+/// It is also the election timeout. The receiver never responds, so with a shorter one, the sender
+/// would take it for absent on a busy host, and drop the remaining messages.
+const TIME_LIMIT: Duration = Duration::from_millis(60_000);
 
 #[test]
 fn messages_cross_a_socket() {
@@ -19,7 +23,7 @@ fn messages_cross_a_socket() {
         let [a, b] = [(0, first), (1, second)].map(|(node, socket)| {
             let port = SocketCan::from_socket(socket.into(), bus).unwrap();
             let config = Config::new(node_id(node), CLUSTER, NodeSet::first(2));
-            let config = Config { election_timeout: ms(5000), heartbeat_interval: ms(10), ..config };
+            let config = Config { election_timeout: TIME_LIMIT, heartbeat_interval: ms(10), ..config };
             let buffers = leak(CanBuffers::<256, 1>::new());
             Can::<NoopRawMutex, _, _>::new(port, clock, &config, bus, buffers).unwrap()
         });
@@ -37,7 +41,7 @@ fn messages_cross_a_socket() {
                 assert_eq!((b.receive(&mut buffer).await, buffer), (Ok(256), [number; 256]));
             }
         };
-        let (mut buffer, timeout) = ([0; 256], clock.sleep_until(clock.now() + ms(60_000)));
+        let (mut buffer, timeout) = ([0; 256], clock.sleep_until(clock.now() + TIME_LIMIT));
         let result = block_on(select3(join(sending, receiving), a.receive(&mut buffer), timeout));
         assert!(matches!(result, Either3::First(_)));
     }
