@@ -34,14 +34,14 @@ pub fn forward_commands<'a>(binding: &mut impl CommandBinding<'a>, queue: Comman
         state.ledger.heard_after = state.now();
         return;
     }
-    let (early, owes_stop) = (state.gate.early, state.stop.is_owed());
+    let (early, has_active_leader) = (state.gate.early, state.gate.has_active_leader);
+    let (has_stop_command, owes_stop) = (state.checks.settings.has_stop_command, state.stop.is_owed());
     let must_yield = owes_stop || state.decisions.was_blocked;
-    let (has_stop_command, has_active_leader) = (state.checks.settings.has_stop_command, state.gate.has_active_leader);
     let outcome = binding.with_ledger(|node, ledger| {
         ledger.follow_node(node, early, has_active_leader);
         // In a full log, frames would take each free place before the stop.
-        ledger.state.is_log_full &= owes_stop;
-        let has_appended = !ledger.state.is_log_full && ledger.append_frames(node, must_yield, has_stop_command);
+        ledger.state.has_met_full_log &= owes_stop;
+        let has_appended = !ledger.state.has_met_full_log && ledger.append_frames(node, must_yield, has_stop_command);
         let was_reading = ledger.state.read.is_some();
         let cause = ledger.find_loss(node).or(ledger.find_overrun(has_stop_command));
         ledger.end_cycle(node.raft());
@@ -136,7 +136,7 @@ impl CommandLedger<'_> {
                     has_appended = true;
                 }
                 Ok(()) => {
-                    self.state.is_log_full = true;
+                    self.state.has_met_full_log = true;
                     self.note_backlog(position);
                     break;
                 }

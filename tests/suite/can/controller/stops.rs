@@ -188,6 +188,30 @@ fn a_stop_is_no_repeat_while_a_missed_start_waits_in_the_log() {
     assert_eq!((machine.active(), stops(&machine)), (Some(standby), vec![StopCause::LostFrame]));
 }
 
+/// The standby hears STOP, START and a note. It applies the START, and a later STOP that it has
+/// missed. The note seems to follow that entry, but is older.
+#[test]
+fn no_frame_is_appended_after_an_entry_against_the_bus_order() {
+    let (machine, [active, standby, other]) = running(12);
+    let send_without = |board: usize, id: u32, data: &[u8]| {
+        machine.unplug(board);
+        machine.send(id, data);
+        machine.run_for(ms(2));
+        machine.plug(board);
+    };
+    machine.cut_power(other);
+    send_without(active, SWITCH, &[0]);
+    machine.send(SWITCH, &[1]);
+    machine.run_for(ms(30));
+    send_without(active, NOTE, &[1, 0]);
+    send_without(standby, SWITCH, &[0]);
+    machine.run_until(|| machine.status(standby).map(|it| it.applied) == machine.status(active).map(|it| it.last));
+    machine.cut_power(active);
+    machine.restore_power(other);
+    machine.run_until(|| machine.active() == Some(standby));
+    assert_eq!((machine.state().notes, stops(&machine)), (0, vec![StopCause::LostFrame]));
+}
+
 /// The leader changes while a standby catches up from a snapshot, which can fill the log. That
 /// depends on the timing, so the test searches for runs in which the frames expire.
 #[test]
