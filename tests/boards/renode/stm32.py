@@ -66,7 +66,6 @@ NUCLEO_H743 = replace(
         'sysbus Tag <0x58024800 4> "PWR_CR1: the backup domain is open" 0x100',
         # A real FDCAN clears the requests to send in TXBAR when it has taken them.
         'sysbus SetHookAfterPeripheralRead sysbus.fdcan1 "if offset == 0xD0: value = 0"',
-        f'include "{HERE / "FdcanInbox.cs"}"',
         'machine LoadPlatformDescriptionFromString "inbox: CAN.FdcanInbox @ sysbus { controller: fdcan1 }"',
         # A real RCC keeps the source of a running PLL, which Embassy overwrites.
         (
@@ -116,13 +115,14 @@ STM32G474RE = replace(
 )
 STM32F103 = Chip(
     description=HERE / "stm32f103.repl",
-    can="can",
+    can="inbox",
     unique_id=0x1FFF_F7E8,
     log=range(0x0803_A000, 0x0804_0000),
     corrections=(
         "sysbus WriteWord 0x1FFFF7E0 256",
         # Renode stores a frame in both FIFOs if each has a filter for it, so all get FIFO 0.
         'sysbus SetHookBeforePeripheralWrite sysbus.can "if offset == 0x214: value = 0"',
+        'machine LoadPlatformDescriptionFromString "inbox: CAN.BxcanInbox @ sysbus { controller: can }"',
     ),
 )
 
@@ -140,7 +140,10 @@ def add_second_bus(chip: Chip, name: str, *descriptions: str) -> Chip:
 
 STM32H743_WITH_TWO_BUSES = add_second_bus(STM32H743, "fdcan2")
 STM32F105_WITH_TWO_BUSES = add_second_bus(
-    STM32F103, "can2", "can2: CAN.STMCAN @ sysbus <0x40006800, +0x400> { master: can; [0-3] -> nvic@[63-66] }"
+    STM32F103,
+    "inbox2",
+    "can2: CAN.STMCAN @ sysbus <0x40006800, +0x400> { master: can; [0-3] -> nvic@[63-66] }",
+    "inbox2: CAN.BxcanInbox @ sysbus { controller: can2 }",
 )
 STM32G0B1_WITH_TWO_BUSES = replace(STM32G0B1, second_can="can2")
 STM32G474RE_WITH_TWO_BUSES = add_second_bus(
@@ -247,6 +250,6 @@ def connect_boards(monitor: Monitor, boards: list[tuple[Chip, Path]]) -> list[Bo
     """Switches on one board for each chip and program. Their ids count from 0."""
     for bus in BUSES:
         monitor.ask(f'emulation CreateCANHub "{bus}" loopback=false')
-    for model in ("Timer32.cs", "HsiCounter.cs", "G0Clocks.cs", "PagedFlash.cs", "TimedFlash.cs", "SmallFdcan.cs"):
+    for model in ("Timer32.cs", "HsiCounter.cs", "G0Clocks.cs", "PagedFlash.cs", "TimedFlash.cs", "SmallFdcan.cs", "CanInbox.cs"):
         monitor.ask(f'include "{HERE / model}"')
     return [Board(monitor, number, *board) for number, board in enumerate(boards)]
