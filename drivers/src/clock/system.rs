@@ -13,16 +13,18 @@ use super::Clock;
 pub use super::spelling::MachineId;
 
 /// The monotonic clock of the host, in microseconds since it was created.
+///
+/// On Linux and macOS, it keeps running during suspend, so a lease does not outlast that.
 #[derive(Clone, Copy, Debug)]
 pub struct SystemClock {
-    origin: time::Instant,
+    origin: boot_time::Instant,
 }
 
 impl SystemClock {
     /// Creates a clock that starts at 0 now.
     #[must_use]
     pub fn new() -> Self {
-        Self { origin: time::Instant::now() }
+        Self { origin: boot_time::Instant::now() }
     }
 }
 
@@ -42,11 +44,8 @@ impl Clock for SystemClock {
     }
 
     async fn sleep_until(&self, deadline: Instant) {
-        while self.now() < deadline {
-            match self.origin.checked_add(time::Duration::from_micros(deadline.0)) {
-                Some(deadline) => Timer::at(deadline).await,
-                None => Timer::never().await, // The host cannot represent a time this late.
-            };
+        while let left @ 1.. = deadline.0.saturating_sub(self.now().0) {
+            Timer::after(time::Duration::from_micros(left)).await;
         }
     }
 }

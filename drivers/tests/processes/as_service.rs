@@ -350,6 +350,23 @@ fn a_failed_sync_is_reported_with_its_file_and_cause() {
     assert_eq!(node.end(), Some(1));
 }
 
+/// The test runs itself again, with the library.
+#[test]
+#[cfg(target_os = "linux")]
+#[ignore = "needs a C compiler"]
+fn the_system_clock_counts_a_suspend() {
+    if Path::new("unkind.so").exists() {
+        let clock = quoring::clock::system::SystemClock::new();
+        fs::write("suspended", "").unwrap();
+        return assert!(quoring::Clock::now(&clock).0 >= 3_600_000_000);
+    }
+    let machine = Machine::new("suspend");
+    machine.make_unkind();
+    let mut again = machine.shell("LD_PRELOAD=./unkind.so exec \"$TESTS\" --ignored counts_a_suspend");
+    Ended::run(again.env("TESTS", std::env::current_exe().unwrap()), b"").assert(0, &[]);
+    assert!(machine.folder.join("suspended").exists());
+}
+
 #[test]
 #[ignore = "needs `script` of util-linux"]
 fn a_job_in_the_background_of_a_terminal_serves() {
