@@ -110,7 +110,10 @@ impl Serve {
         }
         let addresses = self.peers.addresses(self.id)?;
         key_value::start::check_size(&addresses).map_err(Refusal)?;
-        fs::create_dir_all(&self.dir).with_context(|| format!("cannot create {}", self.dir.display()))?;
+        let mut builder = fs::DirBuilder::new();
+        #[cfg(unix)]
+        std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+        builder.recursive(true).create(&self.dir).with_context(|| format!("cannot create {}", self.dir.display()))?;
         let Some(id) = self.id else { return cluster::run(addresses, &self) };
         let folder = folder_of(id, &self.dir);
         let key = NodeOptions::usual_key(&folder);

@@ -63,6 +63,9 @@ impl Folder {
         if log.is_zero_from(RESERVED.into())? {
             return Err(Error::Zeros(log.path));
         }
+        // Whoever can open `lock` can also keep the node from starting.
+        #[cfg(unix)]
+        [&log, &self.lock].into_iter().for_each(NamedFile::make_private);
         if !is_begun {
             self.lock.write_at(0, LOCK_TEXT)?;
             self.lock.sync_all()?;
@@ -142,14 +145,17 @@ fn is_there(path: &Path) -> Result<bool, IoError> {
     }
 }
 
-/// Creates a folder and its parents, and makes their names durable.
+/// Creates a folder and its parents for this user only, and makes their names durable.
 fn make(path: &Path) -> io::Result<()> {
     if path.is_dir() {
         return Ok(());
     }
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     make(parent)?;
-    match fs::create_dir(path) {
+    let builder = &mut fs::DirBuilder::new();
+    #[cfg(unix)]
+    std::os::unix::fs::DirBuilderExt::mode(builder, 0o700);
+    match builder.create(path) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists && path.is_dir() => {}
         made => made?,
     }

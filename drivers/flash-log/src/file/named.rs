@@ -1,10 +1,12 @@
 //! A file with access at offsets, whose errors contain its path.
 
 use std::fmt;
+#[cfg(unix)]
+use std::fs::Permissions;
 use std::fs::{File, OpenOptions};
 use std::io;
 #[cfg(unix)]
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -45,7 +47,9 @@ impl NamedFile {
         Self::open_as(OpenOptions::new().read(true), path.into())
     }
 
-    fn open_as(options: &OpenOptions, path: Arc<Path>) -> Result<Self, IoError> {
+    fn open_as(options: &mut OpenOptions, path: Arc<Path>) -> Result<Self, IoError> {
+        #[cfg(unix)]
+        options.mode(0o600);
         match options.open(&path) {
             Ok(file) => Ok(Self { file, path }),
             Err(cause) => Err(IoError { action: "open", path, cause }),
@@ -66,6 +70,17 @@ impl NamedFile {
     #[cfg(unix)]
     fn identity(&self) -> Result<(u64, u64), IoError> {
         self.with_path("examine", self.file.metadata()).map(|data| (data.dev(), data.ino()))
+    }
+
+    /// Takes all permissions from the group and from others. That is best effort: some file
+    /// systems have no modes, and only the owner can change them.
+    #[cfg(unix)]
+    pub(super) fn make_private(&self) {
+        if let Ok(data) = self.file.metadata()
+            && data.mode() & 0o077 != 0
+        {
+            let _ = self.file.set_permissions(Permissions::from_mode(data.mode() & 0o700));
+        }
     }
 
     /// Returns the length of the file in bytes.

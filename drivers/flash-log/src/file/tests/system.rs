@@ -3,7 +3,7 @@
 use std::fs;
 use std::num::NonZeroU32;
 use std::os::fd::{AsRawFd, OwnedFd};
-use std::os::unix::fs::{MetadataExt, symlink};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
 
 use embassy_futures::block_on;
@@ -23,6 +23,20 @@ fn a_sync_reaches_the_system_with_and_without_the_thread() {
         }
         assert_eq!(block_on(medium.sync()).unwrap_err().action, "sync");
     }
+}
+
+#[test]
+fn only_the_owner_can_read_a_new_or_an_opened_log() {
+    let scratch = Scratch::new();
+    let folder = scratch.0.join("logs/0");
+    let mode = |name: &str| fs::metadata(folder.join(name)).unwrap().mode() & 0o777;
+    drop(open(&folder).unwrap());
+    assert_eq!(["..", ".", "log", "lock"].map(mode), [0o700, 0o700, 0o600, 0o600]);
+    for name in ["log", "lock"] {
+        fs::set_permissions(folder.join(name), fs::Permissions::from_mode(0o664)).unwrap();
+    }
+    drop(open(&folder).unwrap());
+    assert_eq!(["log", "lock"].map(mode), [0o600; 2]);
 }
 
 #[test]
