@@ -6,6 +6,7 @@ mod demonstration;
 mod inspect;
 mod merge;
 mod narrative;
+mod output_file;
 mod recover;
 mod replay;
 mod replicate;
@@ -16,9 +17,9 @@ mod watch;
 pub mod wear;
 
 use std::fmt;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, BufWriter, Write};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result};
@@ -29,6 +30,7 @@ use self::bound::Bound;
 use self::demonstration::Demonstration;
 use self::inspect::Inspect;
 use self::merge::Merge;
+use self::output_file::OutputKind;
 use self::recover::Recover;
 use self::replay::Replay;
 use self::replicate::{Replicate, with_lines};
@@ -228,14 +230,6 @@ fn print(text: impl fmt::Display) {
     let _ = writeln!(io::stdout(), "{}", text.to_string().trim_end());
 }
 
-/// Writes a file that the user has asked for, and reports it on standard error.
-fn save(file: Option<&Path>, content: impl FnOnce() -> String) -> Result<()> {
-    let Some(file) = file else { return Ok(()) };
-    fs::write(file, content()).with_context(|| format!("cannot write {}", file.display()))?;
-    eprintln!("written   {}", file.display());
-    Ok(())
-}
-
 /// Returns a progress bar. It shows only if standard error is a terminal, and until it is dropped.
 fn progress_bar(length: u64, unit: &str) -> ProgressBar {
     let style = ProgressStyle::with_template(&format!("{{wide_bar}} {{pos}} of {{len}} {unit} {{elapsed}}"));
@@ -269,6 +263,7 @@ impl RunOptions {
 
     fn open_history(&self) -> Result<Option<Box<dyn Write + Send>>> {
         let Some(file) = &self.history else { return Ok(None) };
+        OutputKind::History.check(file)?;
         let file = File::create(file).with_context(|| format!("cannot write {}", file.display()))?;
         Ok(Some(Box::new(BufWriter::new(file))))
     }

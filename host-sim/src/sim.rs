@@ -36,5 +36,5 @@ pub use run::{NodeOutcome, Outcome, Outputs, run, run_with};
 pub(crate) use client::line_limit;
 pub(crate) use faults::Scene;
 pub(crate) use node::ELECTION_TIMEOUT;
-pub(crate) use run::{catch_panic, run_script};
-pub(crate) use world::{Micros, decode_message};
+pub(crate) use run::{catch_panic, image_path, run_script};
+pub(crate) use world::{CLUSTER, Micros, decode_message};

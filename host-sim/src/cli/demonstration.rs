@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::report::{counts_text, run_json, sweep_text};
 use super::sweep::{cores, sweep};
-use super::{ClusterOptions, narrative, print};
+use super::{ClusterOptions, OutputKind, narrative, print};
 use crate::pictures::RunPicture;
 use crate::sim::ELECTION_TIMEOUT;
 use crate::sim::Scene;
@@ -106,6 +106,7 @@ impl Demonstration {
     /// The demonstration also succeeds in a folder that cannot be written.
     fn write_timeline(&self, picture: &RunPicture) -> Result<()> {
         let file = path::absolute(&self.timeline)?;
+        OutputKind::Page.check(&file)?;
         match fs::write(&file, picture.html()) {
             Ok(()) => self.print_text(&format!("\nSee the run in a browser:  {}", file.display())),
             Err(error) => eprintln!("cannot write {}: {error}; name another file with --timeline", file.display()),

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use anyhow::Result;
 use clap::Args;
 
-use super::{print, save};
+use super::{OutputKind, print};
 use crate::image::{LogImage, contents_json, contents_text};
 use crate::pictures::log_page;
 
@@ -34,7 +34,7 @@ impl Inspect {
     pub(super) fn execute(self) -> Result<bool> {
         let (Self { entries, json, .. }, (contents, _)) = (&self, self.image.read()?);
         print(if *json { contents_json(&contents, *entries).to_string() } else { contents_text(&contents, *entries) });
-        save(self.html.as_deref(), || log_page(&contents_json(&contents, true)))?;
+        OutputKind::Page.save(self.html.as_deref(), || log_page(&contents_json(&contents, true)))?;
         Ok(contents.outcome.can_start())
     }
 }

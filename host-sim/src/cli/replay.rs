@@ -7,8 +7,9 @@ use std::sync::mpsc;
 use anyhow::Result;
 use clap::Args;
 
-use super::{RunOptions, print, run_text, save};
+use super::{OutputKind, RunOptions, print, run_text};
 use crate::pictures::RunPicture;
+use crate::sim::image_path;
 use crate::{Outputs, Repetition, repeat, run_with};
 
 #[derive(Clone, Debug, Args)]
@@ -45,6 +46,9 @@ impl Replay {
             return self.repeat_boards();
         }
         let (options, history) = (&self.options.read()?, self.options.open_history()?);
+        if let Some(folder) = &self.images {
+            (0..options.nodes).try_for_each(|node| OutputKind::FlashImage.check(&image_path(folder, node)))?;
+        }
         let front_ends = self.options.cluster.front_ends;
         let command = format!("quoring replay {options}{}", front_ends.argument());
         print(if self.trace { format!("# {command} --trace") } else { command.clone() });
@@ -74,7 +78,7 @@ impl Replay {
     }
 
     fn draw(&self, picture: &RunPicture) -> Result<()> {
-        save(self.timeline.as_deref(), || picture.html())?;
-        save(self.perfetto.as_deref(), || picture.perfetto())
+        OutputKind::Page.save(self.timeline.as_deref(), || picture.html())?;
+        OutputKind::Perfetto.save(self.perfetto.as_deref(), || picture.perfetto())
     }
 }

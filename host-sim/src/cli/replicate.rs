@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 
+use super::output_file::check_replaceable;
 use super::{print, run_text, run_with_bar};
 use crate::dump::read_file;
 use crate::sim::line_limit;
@@ -39,6 +40,7 @@ impl Replicate {
         let options = Options::new(self.seed, self.nodes.into(), Workload::Registers(0));
         let options = with_lines(Options { faults: self.faults, ring: RingSize::Wide, ..options }, self.file.clone())?;
         let text = if let Workload::Lines(lines) = &options.workload { lines.concat() } else { Vec::new() };
+        (0..self.nodes.into()).try_for_each(|id| self.check_output(id, &text))?;
         fs::create_dir_all(&self.out).with_context(|| format!("cannot create {}", self.out.display()))?;
 
         let (file, out, faults) = (self.file.display(), self.out.display(), self.faults.name());
@@ -48,7 +50,7 @@ impl Replicate {
 
         let mut identical = true;
         for (id, node) in outcome.nodes.iter().enumerate() {
-            let path = self.out.join(format!("node-{id}.log"));
+            let path = self.output(id);
             fs::write(&path, &node.text).with_context(|| format!("cannot write {}", path.display()))?;
             if node.text != text {
                 identical = false;
@@ -58,6 +60,17 @@ impl Replicate {
         }
         print(run_text(&outcome, FrontEnds::Seed));
         Ok(identical && outcome.is_clean())
+    }
+
+    fn output(&self, id: usize) -> PathBuf {
+        self.out.join(format!("node-{id}.log"))
+    }
+
+    /// An earlier output can have any bytes, but equals the input or the output of another node.
+    fn check_output(&self, id: usize, text: &[u8]) -> Result<()> {
+        let read = |id: usize| read_file(&self.output(id), TEXT_LIMIT, "").ok();
+        let is_copy = |old: Vec<u8>| old == text || read(usize::from(id == 0)).is_some_and(|other| other == old);
+        check_replaceable(&self.output(id), || read(id).is_some_and(is_copy))
     }
 }
 

@@ -11,7 +11,7 @@ use quoring::Duration;
 use quoring::transport::can::CanListener;
 
 use self::input::{Arrival, LogInput};
-use super::{bound, print, save};
+use super::{OutputKind, bound, print};
 use crate::watch::{BusOptions, Identifier, InterfaceName, WatchOptions, Watcher, dbc};
 
 /// The largest 11-bit and 29-bit identifiers.
@@ -72,7 +72,7 @@ impl Watch {
             if self.output.is_none() {
                 print(&text);
             }
-            save(self.output.as_deref(), || text)?;
+            OutputKind::Dbc.save(self.output.as_deref(), || text)?;
             return Ok(true);
         }
         match self.watch() {
@@ -85,6 +85,7 @@ impl Watch {
     }
 
     fn check(&self) -> Result<()> {
+        self.timeline.iter().try_for_each(|path| OutputKind::Page.check(path))?;
         let values = self.first_id.len().max(self.bit_rate.len()).max(self.data_bit_rate.len());
         let most = self.links.map_or(1, |links| links.len());
         ensure!(values <= most, "--first-id and the bit rates take one value, or one for each of the two --links");
@@ -125,7 +126,7 @@ impl Watch {
         out.flush().context("cannot print")?;
         let command = Vec::from_iter(std::env::args().skip(1)).join(" ");
         if let Some(picture) = watcher.picture(format!("quoring {command}")) {
-            save(self.timeline.as_deref(), || picture.html())?;
+            OutputKind::Page.save(self.timeline.as_deref(), || picture.html())?;
         }
         Ok(is_clean)
     }

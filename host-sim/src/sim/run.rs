@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::io::{self, Write};
 use std::panic::{self, AssertUnwindSafe};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Once;
 use std::sync::mpsc::Sender;
 use std::{fs, thread};
@@ -32,6 +32,11 @@ pub struct Outputs<'v> {
     pub history: Option<Box<dyn Write + Send>>,
     /// Called from time to time with the number of completed commands.
     pub progress: Option<&'v mut (dyn FnMut(u64) + Send)>,
+}
+
+/// Returns the file for the flash of a node in the folder [`Outputs::images`].
+pub(crate) fn image_path(folder: &Path, node: usize) -> PathBuf {
+    folder.join(format!("node-{node}.bin"))
 }
 
 /// Runs a simulation until everything is done or a violation is found.
@@ -80,7 +85,7 @@ fn simulate(
     if let Some(folder) = images {
         fs::create_dir_all(&folder)?;
         for (node, chip) in simulation.world.chips[..options.nodes].iter().enumerate() {
-            fs::write(folder.join(format!("node-{node}.bin")), chip.borrow().flash.image())?;
+            fs::write(image_path(&folder, node), chip.borrow().flash.image())?;
         }
     }
     if let Err(Panic { place, message }) = result {

@@ -7,6 +7,7 @@ mod dumps;
 mod generations;
 mod histories;
 mod logs;
+mod outputs;
 mod pictures;
 mod protocol;
 mod recordings;
