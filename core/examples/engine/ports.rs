@@ -22,7 +22,8 @@ pub trait Storage {
 
     /// Returns the entry before the log's first one, or `EntryId::ZERO` on a blank medium.
     fn start(&self) -> EntryId;
-    /// Returns how many bytes of records fit into the log, in total and now.
+    /// Returns how many bytes of records are guaranteed to fit into the log, in total and now, at
+    /// any record size. So a fixed slot counts only as the smallest record, which has 16 bytes.
     fn capacity(&self) -> Capacity;
     /// Copies the record of an entry, and returns its size. `None` if the log lacks the entry.
     fn read(&self, index: LogIndex, buffer: &mut [u8; MESSAGE]) -> Result<Option<usize>, Halt>;
@@ -57,6 +58,10 @@ pub struct Vote {
 }
 
 /// A datagram link to the other nodes.
+///
+/// A message must arrive with its exact length. If the link pads it, as raw Ethernet and CAN FD do,
+/// send the length too, and remove the padding. Otherwise `raft.refusals().damaged` grows, and no
+/// cluster forms.
 pub trait Network {
     /// Sends a message without waiting. It may be lost, duplicated, delayed or reordered.
     fn send(&mut self, to: NodeId, message: &[u8]);

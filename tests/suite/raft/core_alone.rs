@@ -117,6 +117,38 @@ fn a_node_with_a_damaged_snapshot_does_not_start() {
     assert_eq!(cluster.open(0).err(), Some(Halt::Damaged));
 }
 
+#[test]
+fn a_leader_with_a_damaged_snapshot_makes_way_for_a_node_that_can_send_one() {
+    let mut cluster = Cluster::new(1);
+    cluster.run(500);
+    let leader = (0..3).find(|&node| cluster.engine(node).node.raft.leads().is_some()).unwrap();
+    let follower = (leader + 1) % 3;
+    cluster.cut_power(follower);
+    cluster.commit(100);
+    cluster.run(300);
+    let disk = &mut cluster.engine(leader).storage;
+    let snapshot = disk.snapshot().unwrap();
+    disk.save_snapshot(&snapshot, &[0; STATE][..snapshot.length as usize]).unwrap();
+    cluster.damaged = Some(leader);
+    cluster.start(follower);
+    cluster.run(1000);
+    let length = cluster.history.borrow().applied.len();
+    assert!(cluster.nodes[leader].is_none() && cluster.engine(follower).application.count == length);
+}
+
+#[test]
+fn padded_messages_are_counted() {
+    let mut cluster = Cluster::new(1);
+    while cluster.messages.is_empty() {
+        cluster.run(1);
+    }
+    let (_, to, message) = cluster.messages.remove(0);
+    for padding in [0, 8] {
+        cluster.receive(to, &[message.clone(), vec![0; padding]].concat());
+    }
+    assert_eq!(cluster.engine(to).node.raft.refusals().damaged, 1);
+}
+
 type Node = Engine<'static, Disk, Outbox, Checker>;
 
 struct Cluster {
@@ -129,6 +161,8 @@ struct Cluster {
     /// The messages in transit: arrival time, receiver and bytes.
     messages: Vec<(Instant, usize, Vec<u8>)>,
     faults: Faults,
+    /// The node whose snapshot the test has damaged.
+    damaged: Option<usize>,
     history: Rc<RefCell<History>>,
     counts: Counts,
     now: Instant,
@@ -158,9 +192,9 @@ struct Counts {
 
 impl Cluster {
     fn new(seed: u64) -> Self {
-        let (nodes, disks, deadlines, messages, faults, history, counts, now) = Default::default();
+        let (nodes, disks, deadlines, messages, faults, damaged, history, counts, now) = Default::default();
         let random = Random::new(seed);
-        let mut cluster = Self { nodes, disks, deadlines, messages, faults, history, counts, now, random };
+        let mut cluster = Self { nodes, disks, deadlines, messages, faults, damaged, history, counts, now, random };
         (0..3).for_each(|node| cluster.start(node));
         cluster
     }
@@ -294,6 +328,9 @@ impl Cluster {
 
     /// Checks that only an injected fault stops a node, and that it stays stopped.
     fn handle_halt(&mut self, node: usize, halt: Halt) {
+        if halt == Halt::Damaged && self.damaged == Some(node) {
+            return self.cut_power(node);
+        }
         let now = self.now;
         let engine = self.engine(node);
         assert!(halt == Halt::Storage && engine.storage.is_dead, "node {node} halts: {halt:?}");
