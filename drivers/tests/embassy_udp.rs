@@ -363,6 +363,36 @@ fn a_response_does_not_wait_for_a_keep_alive_to_a_dead_peer() {
     });
 }
 
+/// Node 3 has heard all peers. Then nodes 0 and 1 die, and its stack forgets all addresses, as when
+/// DHCP loses its link. Node 2 keeps sending, which does not bring its address back.
+#[test]
+fn a_live_peer_is_found_again_beside_dead_ones_after_the_stack_has_forgotten_all() {
+    let boards = [0, 1, 2, 3].map(ethernet);
+    let (transports, stacks) = (boards.each_ref().map(Board::udp::<3>), boards.each_ref().map(|board| board.stack));
+    let [.., live, leader] = &transports;
+    let heartbeats = async {
+        loop {
+            _ = live.send(node_id(3), b"pre-vote").await;
+            next(leader).await;
+            for peer in 0..3 {
+                _ = leader.send(node_id(peer), b"heartbeat").await;
+            }
+            Timer::after_millis(50).await;
+        }
+    };
+    wired(boards, async {
+        for peer in &transports[..3] {
+            peer.send(node_id(3), b"response").await.unwrap();
+            next(leader).await;
+        }
+        stacks[..2].iter().for_each(|dead| dead.set_config_v4(ConfigV4::None));
+        stacks[3].set_config_v4(ConfigV4::Static(stacks[3].config_v4().unwrap()));
+        // A peer that was heard counts as known for 50 s.
+        let found = with_timeout(embassy_time::Duration::from_secs(30), select(next(live), heartbeats));
+        assert!(found.await.is_ok());
+    });
+}
+
 /// A node on a board.
 struct Firmware;
 

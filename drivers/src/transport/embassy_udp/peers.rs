@@ -8,7 +8,9 @@
 //! one of them may have messages in its queue, and the stack asks for that one.
 //!
 //! A peer is known while messages from it arrive, because each of them refreshes its address in the
-//! stack. Known peers take no part in the turns.
+//! stack. Known peers take no part in the turns. But the stack can also forget an address early,
+//! as when DHCP loses its link, and no message brings it back. So a peer whose queue stays full is
+//! unknown until that has drained.
 //!
 //! # Keep-alives
 //! Followers send no messages to each other, but an election has no time for turns. So each silent
@@ -81,6 +83,10 @@ struct PeerQueue<'d> {
     socket: RefCell<UdpSocket<'d>>,
     /// Until when the peer is known.
     known_until: Cell<Instant>,
+    /// Whether the stack has forgotten its address early.
+    is_forgotten: Cell<bool>,
+    /// When the last message has entered the queue, unless that was cleared since.
+    put_at: Cell<Option<Instant>>,
     /// Whether messages were dropped because another peer had its turn.
     has_dropped: Cell<bool>,
     /// Until when the peer gets no messages.
@@ -94,6 +100,8 @@ impl<'d, const PEERS: usize> Peers<'d, PEERS> {
         let queues = sockets.map(|socket| PeerQueue {
             socket: RefCell::new(socket),
             known_until: Cell::new(Instant::MIN),
+            is_forgotten: Cell::new(false),
+            put_at: Cell::new(None),
             has_dropped: Cell::new(false),
             paused_until: Cell::new(Instant::MIN),
             keep_alive_at: Cell::new(Instant::MIN),
@@ -136,6 +144,11 @@ impl<'d, const PEERS: usize> Peers<'d, PEERS> {
         match poll_once(queue.put(address.get(), message)) {
             Poll::Ready(sent) => sent,
             Poll::Pending => {
+                if queue.is_known(now) && queue.put_at.get().is_some_and(|put_at| now >= put_at + TURNS_AFTER) {
+                    queue.known_until.set(Instant::MIN);
+                    queue.is_forgotten.set(true);
+                    self.next_at.update(|next| next.or(Some(now)));
+                }
                 with_timeout(QUEUE_TIMEOUT, queue.put(address.get(), message)).await.unwrap_or(Err(Error::Busy))
             }
         }
@@ -145,7 +158,8 @@ impl<'d, const PEERS: usize> Peers<'d, PEERS> {
     pub(super) fn note_received(&self, address: IpAddress) {
         let now = Instant::now();
         for ((_, endpoint), queue) in self.addresses.iter().zip(&self.queues) {
-            if endpoint.get().addr == address {
+            if endpoint.get().addr == address && (!queue.is_forgotten.get() || queue.has_drained()) {
+                queue.is_forgotten.set(false);
                 queue.keep_alive_at.set(now + KEEP_ALIVE_AFTER);
                 if queue.known_until.replace(now + KNOWN_FOR) <= now {
                     // After a restart, the stack must ask for this peer before the node responds.
@@ -165,6 +179,7 @@ impl<'d, const PEERS: usize> Peers<'d, PEERS> {
         address.set(new);
         queue.clear();
         queue.known_until.set(Instant::MIN);
+        queue.is_forgotten.set(false);
         queue.paused_until.set(Instant::MIN);
         queue.keep_alive_at.set(Instant::MIN);
         Ok(())
@@ -258,6 +273,10 @@ impl PeerQueue<'_> {
         self.socket.try_borrow_mut().is_ok_and(|mut socket| poll_once(socket.flush()).is_pending())
     }
 
+    fn has_drained(&self) -> bool {
+        self.put_at.get().is_some() && !self.has_messages()
+    }
+
     /// Waits for space in the queue, and appends a message.
     async fn put(&self, to: IpEndpoint, message: &[u8]) -> Result<(), Error> {
         let sent = poll_fn(|cx| match self.socket.try_borrow() {
@@ -265,7 +284,10 @@ impl PeerQueue<'_> {
             Err(_) => Poll::Ready(None),
         });
         match sent.await {
-            Some(Ok(())) => Ok(()),
+            Some(Ok(())) => {
+                self.put_at.set(Some(Instant::now()));
+                Ok(())
+            }
             Some(Err(SendError::PacketTooLarge)) => Err(Error::TooLarge(message.len())),
             Some(Err(SendError::NoRoute | SendError::SocketNotBound)) => Err(Error::NoRoute),
             None => Err(Error::Busy),
@@ -277,6 +299,7 @@ impl PeerQueue<'_> {
         if let Ok(mut socket) = self.socket.try_borrow_mut() {
             let port = socket.endpoint().port;
             socket.close();
+            self.put_at.set(None);
             // This cannot fail: the socket had this port before.
             let _ = socket.bind(port);
         }
