@@ -91,7 +91,7 @@ impl CommandLedger<'_> {
             count: 1,
             appended: 0,
             may_append: !may_be_late,
-            is_passed: false,
+            is_out_of_order: false,
             is_early: state.marks_early,
             may_be_lost,
             was_repeat: has_state && self.decoder.is_repeat(&frame),

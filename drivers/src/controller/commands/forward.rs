@@ -40,8 +40,8 @@ pub fn forward_commands<'a>(binding: &mut impl CommandBinding<'a>, queue: Comman
     let outcome = binding.with_ledger(|node, ledger| {
         ledger.follow_node(node, early, has_active_leader);
         // In a full log, frames would take each free place before the stop.
-        ledger.state.has_met_full_log &= owes_stop;
-        let has_appended = !ledger.state.has_met_full_log && ledger.append_frames(node, must_yield, has_stop_command);
+        ledger.state.was_log_full &= owes_stop;
+        let has_appended = !ledger.state.was_log_full && ledger.append_frames(node, must_yield, has_stop_command);
         let was_reading = ledger.state.read.is_some();
         let cause = ledger.find_loss(node).or(ledger.find_overrun(has_stop_command));
         ledger.end_cycle(node.raft());
@@ -136,7 +136,7 @@ impl CommandLedger<'_> {
                     has_appended = true;
                 }
                 Ok(()) => {
-                    self.state.has_met_full_log = true;
+                    self.state.was_log_full = true;
                     self.note_backlog(position);
                     break;
                 }

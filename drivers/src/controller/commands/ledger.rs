@@ -8,9 +8,9 @@
 //! 2. That entry is not from before the frame's term, nor was it in the log at the start. Otherwise
 //!    the replay of an old STOP would confirm a new one.
 //! 3. Only a leader that has applied all inherited entries appends, or a frame is applied twice.
-//! 4. Another leader's frame or stop *overtakes* the frames before its match, or all if it has none
-//!    in bus order. So do a snapshot and the expiry. No leader appends an overtaken frame, or a
-//!    START could be replayed after a later STOP.
+//! 4. Another leader's frame or stop *overtakes* the frames before its match, or all without one.
+//!    So do a snapshot, the expiry, and a match that a later one has overtaken. No leader appends
+//!    an overtaken frame, or a START could be replayed after a later STOP.
 //! 5. A frame is lost if it has expired, and a read that began after that shows no entry. Without
 //!    the read, an unplugged standby would stop the machine on its return.
 //! 6. A full ledger only counts its oldest frame, and an entry without a match confirms such a
@@ -129,7 +129,7 @@ pub struct LedgerState {
     pub(super) flood_end: Instant,
     pub(super) has_oversized: bool,
     /// Whether the log has refused a frame in this cycle, or since the board has owed the stop.
-    pub(super) has_met_full_log: bool,
+    pub(super) was_log_full: bool,
     /// Whether a leader has had no space for a frame that it has not appended.
     pub(super) has_overflowed: bool,
     /// Whether the frames so far have arrived while the node started.
@@ -236,7 +236,7 @@ impl CommandLedger<'_> {
         let oldest = self.queue.find(&|frame| is_equal(frame) && (frame.appended > 0 || !is_own));
         if !is_own {
             let in_order = self.queue.find(&|frame| is_equal(frame) && frame.may_append);
-            let has_place = |frame: PendingFrame| is_equal(&frame) && !frame.is_passed;
+            let has_place = |frame: PendingFrame| is_equal(&frame) && !frame.is_out_of_order;
             let newest = || (0..self.queue.len()).rev().find(|&position| has_place(self.queue.get(position)));
             match in_order.or_else(newest) {
                 // Frames that may be lost have their own FIFO, and so no place among the others.
@@ -244,7 +244,7 @@ impl CommandLedger<'_> {
                     self.queue.update_before(position, &|frame| frame.may_append &= !frame.may_be_lost);
                 }
                 Some(position) => self.queue.update_before(position, &|frame| {
-                    frame.is_passed |= frame.may_append && !frame.may_be_lost;
+                    frame.is_out_of_order |= frame.may_append && !frame.may_be_lost;
                     frame.may_append = false;
                 }),
                 None => self.overtake_all(),

@@ -89,8 +89,8 @@ pub struct PendingFrame {
     pub(super) appended: u8,
     /// Whether appending them would keep the bus order, and meet their deadline.
     pub(super) may_append: bool,
-    /// Whether the entry of a later frame has come first.
-    pub(super) is_passed: bool,
+    /// Whether the entry of a later frame has overtaken them, and not a snapshot or the like.
+    pub(super) is_out_of_order: bool,
     /// Whether they must be applied before the next lease begins.
     pub(super) is_early: bool,
     /// Whether their loss causes no stop.
