@@ -363,8 +363,9 @@ fn a_response_does_not_wait_for_a_keep_alive_to_a_dead_peer() {
     });
 }
 
-/// Node 3 has heard all peers. Then nodes 0 and 1 die, and its stack forgets all addresses, as when
-/// DHCP loses its link. Node 2 keeps sending, which does not bring its address back.
+/// Node 3 has heard all peers. Then nodes 0 and 1 die, and its stack forgets all addresses, as after
+/// a link loss with DHCP. Node 2 keeps sending, which does not bring its address back. Node 0 gets
+/// only one more message.
 #[test]
 fn a_live_peer_is_found_again_beside_dead_ones_after_the_stack_has_forgotten_all() {
     let boards = [0, 1, 2, 3].map(ethernet);
@@ -374,7 +375,7 @@ fn a_live_peer_is_found_again_beside_dead_ones_after_the_stack_has_forgotten_all
         loop {
             _ = live.send(node_id(3), b"pre-vote").await;
             next(leader).await;
-            for peer in 0..3 {
+            for peer in 1..3 {
                 _ = leader.send(node_id(peer), b"heartbeat").await;
             }
             Timer::after_millis(50).await;
@@ -387,6 +388,7 @@ fn a_live_peer_is_found_again_beside_dead_ones_after_the_stack_has_forgotten_all
         }
         stacks[..2].iter().for_each(|dead| dead.set_config_v4(ConfigV4::None));
         stacks[3].set_config_v4(ConfigV4::Static(stacks[3].config_v4().unwrap()));
+        leader.send(node_id(0), b"response").await.unwrap();
         // A peer that was heard counts as known for 50 s.
         let found = with_timeout(embassy_time::Duration::from_secs(30), select(next(live), heartbeats));
         assert!(found.await.is_ok());

@@ -8,9 +8,9 @@
 //! one of them may have messages in its queue, and the stack asks for that one.
 //!
 //! A peer is known while messages from it arrive, because each of them refreshes its address in the
-//! stack. Known peers take no part in the turns. But the stack can also forget an address early,
-//! as when DHCP loses its link, and no message brings it back. So a peer whose queue stays full is
-//! unknown until that has drained.
+//! stack. Known peers take no part in the turns. But with DHCP, a link loss flushes the neighbor
+//! cache, and a received message creates no entry. So once a queue is full, each peer whose queue
+//! is stuck becomes unknown until that queue drains.
 //!
 //! # Keep-alives
 //! Followers send no messages to each other, but an election has no time for turns. So each silent
@@ -144,11 +144,7 @@ impl<'d, const PEERS: usize> Peers<'d, PEERS> {
         match poll_once(queue.put(address.get(), message)) {
             Poll::Ready(sent) => sent,
             Poll::Pending => {
-                if queue.is_known(now) && queue.put_at.get().is_some_and(|put_at| now >= put_at + TURNS_AFTER) {
-                    queue.known_until.set(Instant::MIN);
-                    queue.is_forgotten.set(true);
-                    self.next_at.update(|next| next.or(Some(now)));
-                }
+                self.forget_stuck_peers(now);
                 with_timeout(QUEUE_TIMEOUT, queue.put(address.get(), message)).await.unwrap_or(Err(Error::Busy))
             }
         }
@@ -158,7 +154,13 @@ impl<'d, const PEERS: usize> Peers<'d, PEERS> {
     pub(super) fn note_received(&self, address: IpAddress) {
         let now = Instant::now();
         for ((_, endpoint), queue) in self.addresses.iter().zip(&self.queues) {
-            if endpoint.get().addr == address && (!queue.is_forgotten.get() || queue.has_drained()) {
+            if endpoint.get().addr != address {
+                continue;
+            }
+            if queue.is_forgotten.get() && !queue.has_drained() {
+                // It is alive, so its next turn can succeed.
+                queue.paused_until.set(Instant::MIN);
+            } else {
                 queue.is_forgotten.set(false);
                 queue.keep_alive_at.set(now + KEEP_ALIVE_AFTER);
                 if queue.known_until.replace(now + KNOWN_FOR) <= now {
@@ -190,6 +192,16 @@ impl<'d, const PEERS: usize> Peers<'d, PEERS> {
         let mut peers = self.addresses.iter().zip(&self.queues).enumerate();
         let found = peers.find(|(_, ((node, _), _))| *node == peer);
         found.map(|(index, ((_, address), queue))| (index, address, queue)).ok_or(Error::UnknownPeer(peer))
+    }
+
+    /// Starts the turns for all known peers whose queues are stuck. One old message to a dead peer
+    /// is enough to block the others.
+    fn forget_stuck_peers(&self, now: Instant) {
+        for queue in self.queues.iter().filter(|queue| queue.is_known(now) && queue.is_stuck(now)) {
+            queue.known_until.set(Instant::MIN);
+            queue.is_forgotten.set(true);
+            self.next_at.update(|next| next.or(Some(now)));
+        }
     }
 
     /// Ends the current turn if it is over, and starts the next one if messages wait for an
@@ -271,6 +283,10 @@ impl PeerQueue<'_> {
 
     fn has_messages(&self) -> bool {
         self.socket.try_borrow_mut().is_ok_and(|mut socket| poll_once(socket.flush()).is_pending())
+    }
+
+    fn is_stuck(&self, now: Instant) -> bool {
+        self.put_at.get().is_some_and(|put_at| now >= put_at + TURNS_AFTER) && self.has_messages()
     }
 
     fn has_drained(&self) -> bool {
