@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use std::path::{self, PathBuf};
 use std::sync::mpsc;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use clap::Args;
 use serde_json::{Value, json};
 
@@ -64,6 +64,7 @@ pub(super) struct Demonstration {
 impl Demonstration {
     /// Returns whether all runs passed.
     pub(super) fn execute(self) -> Result<bool> {
+        OutputKind::Html.check(&self.timeline).context("choose another --timeline")?;
         let (outcome, picture) = play_script()?;
         let mut run = run_json(&outcome, FrontEnds::Seed);
         run["replay_command"] = picture.command.as_str().into();
@@ -106,7 +107,6 @@ impl Demonstration {
     /// The demonstration also succeeds in a folder that cannot be written.
     fn write_timeline(&self, picture: &RunPicture) -> Result<()> {
         let file = path::absolute(&self.timeline)?;
-        OutputKind::Page.check(&file)?;
         match fs::write(&file, picture.html()) {
             Ok(()) => self.print_text(&format!("\nSee the run in a browser:  {}", file.display())),
             Err(error) => eprintln!("cannot write {}: {error}; name another file with --timeline", file.display()),

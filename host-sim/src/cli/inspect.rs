@@ -34,7 +34,7 @@ impl Inspect {
     pub(super) fn execute(self) -> Result<bool> {
         let (Self { entries, json, .. }, (contents, _)) = (&self, self.image.read()?);
         print(if *json { contents_json(&contents, *entries).to_string() } else { contents_text(&contents, *entries) });
-        OutputKind::Page.save(self.html.as_deref(), || log_page(&contents_json(&contents, true)))?;
+        OutputKind::Html.save(self.html.as_deref(), || log_page(&contents_json(&contents, true)))?;
         Ok(contents.outcome.can_start())
     }
 }

@@ -42,14 +42,16 @@ pub(crate) struct Replay {
 impl Replay {
     /// Returns whether the run passed.
     pub(super) fn execute(self) -> Result<bool> {
+        self.timeline.iter().try_for_each(|path| OutputKind::Html.check(path))?;
+        self.perfetto.iter().try_for_each(|path| OutputKind::Perfetto.check(path))?;
         if !self.recording.is_empty() {
             return self.repeat_boards();
         }
-        let (options, history) = (&self.options.read()?, self.options.open_history()?);
+        let options = &self.options.read()?;
         if let Some(folder) = &self.images {
             (0..options.nodes).try_for_each(|node| OutputKind::FlashImage.check(&image_path(folder, node)))?;
         }
-        let front_ends = self.options.cluster.front_ends;
+        let (history, front_ends) = (self.options.open_history()?, self.options.cluster.front_ends);
         let command = format!("quoring replay {options}{}", front_ends.argument());
         print(if self.trace { format!("# {command} --trace") } else { command.clone() });
         let trace = self.trace.then(|| Box::new(BufWriter::with_capacity(1 << 16, io::stdout())) as _);
@@ -78,7 +80,7 @@ impl Replay {
     }
 
     fn draw(&self, picture: &RunPicture) -> Result<()> {
-        OutputKind::Page.save(self.timeline.as_deref(), || picture.html())?;
+        OutputKind::Html.save(self.timeline.as_deref(), || picture.html())?;
         OutputKind::Perfetto.save(self.perfetto.as_deref(), || picture.perfetto())
     }
 }

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
+use quoring_core::NodeId;
 
 use super::output_file::check_replaceable;
 use super::{print, run_text, run_with_bar};
@@ -69,8 +70,10 @@ impl Replicate {
     /// An earlier output can have any bytes, but equals the input or the output of another node.
     fn check_output(&self, id: usize, text: &[u8]) -> Result<()> {
         let read = |id: usize| read_file(&self.output(id), TEXT_LIMIT, "").ok();
-        let is_copy = |old: Vec<u8>| old == text || read(usize::from(id == 0)).is_some_and(|other| other == old);
-        check_replaceable(&self.output(id), || read(id).is_some_and(is_copy))
+        let is_copy = |old: Vec<u8>| {
+            old == text || (0..NodeId::COUNT).any(|other| other != id && read(other).is_some_and(|other| other == old))
+        };
+        check_replaceable(&self.output(id), "an output of `replicate`", || read(id).is_some_and(is_copy))
     }
 }
 

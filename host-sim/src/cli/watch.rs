@@ -85,7 +85,7 @@ impl Watch {
     }
 
     fn check(&self) -> Result<()> {
-        self.timeline.iter().try_for_each(|path| OutputKind::Page.check(path))?;
+        self.timeline.iter().try_for_each(|path| OutputKind::Html.check(path))?;
         let values = self.first_id.len().max(self.bit_rate.len()).max(self.data_bit_rate.len());
         let most = self.links.map_or(1, |links| links.len());
         ensure!(values <= most, "--first-id and the bit rates take one value, or one for each of the two --links");
@@ -126,7 +126,7 @@ impl Watch {
         out.flush().context("cannot print")?;
         let command = Vec::from_iter(std::env::args().skip(1)).join(" ");
         if let Some(picture) = watcher.picture(format!("quoring {command}")) {
-            OutputKind::Page.save(self.timeline.as_deref(), || picture.html())?;
+            OutputKind::Html.save(self.timeline.as_deref(), || picture.html())?;
         }
         Ok(is_clean)
     }
