@@ -45,8 +45,8 @@ pub const LARGEST: usize = quoring_ring::record_size(u16::MAX as usize);
 ///
 /// The pages have the same format as on flash: see [`PagedLog`].
 ///
-/// On Unix, new files have mode 600, and new folders 700. Opening a log takes all permissions on
-/// `log` and `lock` from the group and from others.
+/// On Unix, new files have mode 600, and new folders and their new parents 700. Opening a log
+/// removes the group and other permissions of `log` and `lock`, if this user can change them.
 ///
 /// # A full disk
 /// The file has its full size from creation. Whether a full disk can stop a running node depends on

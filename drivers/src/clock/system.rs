@@ -14,7 +14,8 @@ pub use super::spelling::MachineId;
 
 /// The monotonic clock of the host, in microseconds since it was created.
 ///
-/// On Linux and macOS, it keeps running during suspend, so a lease does not outlast that.
+/// On Linux and macOS, it keeps running during suspend, so a lease expires meanwhile. A pending
+/// sleep can end late. Other systems must not suspend a node with a lease.
 #[derive(Clone, Copy, Debug)]
 pub struct SystemClock {
     origin: boot_time::Instant,

@@ -72,8 +72,8 @@ impl NamedFile {
         self.with_path("examine", self.file.metadata()).map(|data| (data.dev(), data.ino()))
     }
 
-    /// Takes all permissions from the group and from others. That is best effort: some file
-    /// systems have no modes, and only the owner can change them.
+    /// Removes the group and other permissions. That is best effort: some file systems have no
+    /// modes, and only the owner can change them.
     #[cfg(unix)]
     pub(super) fn make_private(&self) {
         if let Ok(data) = self.file.metadata()
