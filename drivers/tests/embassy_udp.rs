@@ -363,9 +363,9 @@ fn a_response_does_not_wait_for_a_keep_alive_to_a_dead_peer() {
     });
 }
 
-/// Node 3 has heard all peers. Then nodes 0 and 1 die, and its stack forgets all addresses, as after
-/// a link loss with DHCP. Node 2 keeps sending, which does not bring its address back. Node 0 gets
-/// only one more message.
+/// Node 3 has heard all peers. Then nodes 0 and 1 die, and its stack forgets all addresses, as
+/// after a link loss with DHCP. Node 2 keeps sending, which does not bring its address back. Node 0
+/// gets only one more message.
 #[test]
 fn a_live_peer_is_found_again_beside_dead_ones_after_the_stack_has_forgotten_all() {
     let boards = [0, 1, 2, 3].map(ethernet);
