@@ -46,7 +46,7 @@ TOOL_CYCLE, GAP = 0.05, 0.08
 DOSE = 255
 
 # The README of the examples tells users to leave this much.
-LARGEST_STACK = 10 << 10
+LARGEST_STACK = 8 << 10
 
 PAGE, PAGES = 2 << 10, 12
 PAINT = 0xA5
@@ -429,7 +429,7 @@ def run_alike(g0b1: Path) -> None:
         )
         stack = max(map(peak_stack, doser.boards))
         print(f"peak stack: {stack} of {len(stack_of(doser.boards[0]))} bytes", flush=True)
-        assert stack <= LARGEST_STACK
+        assert stack <= LARGEST_STACK < len(stack_of(doser.boards[0])), "the stack may have overflowed"
 
 
 def run_mixed(g0b1: Path, h743: Path) -> None:

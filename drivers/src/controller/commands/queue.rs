@@ -73,7 +73,7 @@ impl QueuedFrame {
 
 /// What the ledger knows of one or more consecutive frames with the same command. It consists of
 /// integers and flags, and starts as zeros.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct PendingFrame {
     /// When the oldest of them expires.
@@ -102,6 +102,22 @@ pub struct PendingFrame {
 }
 
 impl PendingFrame {
+    /// An unused row.
+    pub const EMPTY: Self = Self {
+        deadline: Instant(0),
+        digest: 0,
+        term: Term(0),
+        log_end: LogIndex::ZERO,
+        count: 0,
+        appended: 0,
+        may_append: false,
+        is_out_of_order: false,
+        is_early: false,
+        may_be_lost: false,
+        was_repeat: false,
+        is_stop: false,
+    };
+
     /// Returns whether a leader has yet to append one of them.
     pub(super) const fn is_due(&self) -> bool {
         self.may_append && self.appended < self.count
@@ -224,7 +240,7 @@ impl<'q> CommandQueue<'q> {
     }
 
     pub(super) fn get(&self, position: usize) -> PendingFrame {
-        self.pending.get(self.index(self.counter_at(position))).map(Cell::get).unwrap_or_default()
+        self.pending.get(self.index(self.counter_at(position))).map_or(PendingFrame::EMPTY, Cell::get)
     }
 
     pub(super) fn update(&self, position: usize, change: &dyn Fn(&mut PendingFrame)) {

@@ -63,7 +63,8 @@ pub struct Memory<
     #[cfg(feature = "time")]
     pub(super) timers: Late<[crate::state::LocalTimer; SLOTS]>,
     pub(super) queue: Late<QueueCounters>,
-    pub(super) pending: Late<[Cell<PendingFrame>; QUEUE]>,
+    /// Not `Late`, which would be filled from a copy on the stack.
+    pub(super) pending: [Cell<PendingFrame>; QUEUE],
     pub(super) data: ClassicFrameMemory<SLOTS>,
     /// It replaces `data`.
     pub(super) long_data: Option<FrameData<'a>>,
@@ -95,7 +96,7 @@ impl<B: Board, const PEERS: usize, const FRAME: usize, const PAGES: usize, const
                 #[cfg(feature = "time")]
                 timers: Late::Empty,
                 queue: Late::Empty,
-                pending: Late::Empty,
+                pending: [const { Cell::new(PendingFrame::EMPTY) }; _],
                 data: ClassicFrameMemory::new(),
                 long_data: None,
             }

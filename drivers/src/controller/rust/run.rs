@@ -1,6 +1,6 @@
 //! The controller of a Rust program.
 
-use core::cell::{Cell, RefCell};
+use core::cell::RefCell;
 use core::fmt;
 
 use quoring_core::{Duration, Instant};
@@ -106,14 +106,13 @@ impl<'a, S: TypedState + Default, B: Board, const BYTES: usize, const FRAME: usi
             .fill(core::array::from_fn(|_| (Input::optional(0, 0, Duration::ZERO), InputMailbox::default())));
         let used = inputs.iter_mut().zip(settings.all_inputs()).map(|((place, _), input)| *place = input).count();
         let width = data.inputs.width;
-        let pending = memory.pending.fill(core::array::from_fn(|_| Cell::default()));
         let listener = &*memory.listener.fill(Listener {
             inputs: inputs.get(..used).unwrap_or_default(),
             first_command: used - settings.commands.len(),
             outputs: settings.outputs,
             bytes: data.mailboxes,
             width,
-            queue: CommandQueue::new(memory.queue.fill(QueueCounters::default()), data.queue, pending, width),
+            queue: CommandQueue::new(memory.queue.fill(QueueCounters::default()), data.queue, &memory.pending, width),
             health,
             inbox: MaintenanceInbox::default(),
         });
