@@ -12,12 +12,11 @@ use quoring::store::paged::PageHeader;
 use quoring_core::WitnessRecord;
 use quoring_ring::DEFAULT_CRC32C;
 
+use crate::dump::FILE_LIMIT;
 use crate::sim::CLUSTER;
 
-/// How many bytes at the start of a file show its kind.
+/// How many bytes at the start of a file show its kind, unless it is checked as a whole.
 const HEAD: u64 = 512;
-/// The same for the kinds that are checked as a whole.
-const WHOLE: u64 = 256 << 20;
 /// Each page of a simulated flash starts at a multiple of this.
 const PAGE_ALIGNMENT: usize = 64;
 
@@ -37,9 +36,9 @@ impl OutputKind {
         let (name, limit) = match self {
             Self::Html => ("a page of Quoring", HEAD),
             Self::Perfetto => ("a trace of Quoring", HEAD),
-            Self::Dbc => ("a DBC file with only Quoring's messages", WHOLE),
+            Self::Dbc => ("a DBC file with only Quoring's messages", FILE_LIMIT),
             Self::History => ("a history of Quoring", HEAD),
-            Self::FlashImage => ("a simulated flash image", WHOLE),
+            Self::FlashImage => ("a simulated flash image", FILE_LIMIT),
         };
         check_replaceable(path, name, || {
             let mut bytes = Vec::new();

@@ -51,7 +51,8 @@ impl Replay {
         if let Some(folder) = &self.images {
             (0..options.nodes).try_for_each(|node| OutputKind::FlashImage.check(&image_path(folder, node)))?;
         }
-        let (history, front_ends) = (self.options.open_history()?, self.options.cluster.front_ends);
+        let history = self.options.open_history()?;
+        let front_ends = self.options.cluster.front_ends;
         let command = format!("quoring replay {options}{}", front_ends.argument());
         print(if self.trace { format!("# {command} --trace") } else { command.clone() });
         let trace = self.trace.then(|| Box::new(BufWriter::with_capacity(1 << 16, io::stdout())) as _);

@@ -63,7 +63,7 @@ impl Folder {
         if log.is_zero_from(RESERVED.into())? {
             return Err(Error::Zeros(log.path));
         }
-        // Whoever can open `lock` can also keep the node from starting.
+        // Another user could otherwise read the log, or hold the lock and block the start.
         #[cfg(unix)]
         [&log, &self.lock].into_iter().for_each(NamedFile::make_private);
         if !is_begun {
