@@ -175,7 +175,7 @@ impl Cluster {
 
 impl BenchNode {
     fn new(id: NodeId, voters: NodeSet) -> Self {
-        let config = Config::new(id, CLUSTER, voters);
+        let config = Config { without_commissioning: true, ..Config::new(id, CLUSTER, voters) };
         // Clients may fill half of the ring, so it has space for twice 64 commands of 1024 bytes.
         let storage = Box::leak(Box::new(Storage::<32768, 1024>::new()));
         let Handles { writer, flusher, applier, reader } =

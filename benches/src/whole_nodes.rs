@@ -77,7 +77,8 @@ impl WholeNodes {
         let network: &'static MemoryNetwork<NoopRawMutex, NODES, FRAME, DEPTH> = Box::leak(Box::default());
         let (mut cluster, voters) = (Self::default(), NodeSet::first(NODES as u32));
         for id in voters.iter() {
-            let config = Config { snapshot_after: 512, ..Config::new(id, CLUSTER, voters) };
+            let config =
+                Config { snapshot_after: 512, without_commissioning: true, ..Config::new(id, CLUSTER, voters) };
             let store = PagedLog::new(Box::leak(Box::default()), Owner { cluster: CLUSTER, node: id }, LAYOUT)?;
             let endpoint = network.endpoint(id).context("the network has no such node")?;
             // The ring has the size of that in the cluster without the engine.

@@ -66,7 +66,7 @@ pub const APPLICATION_TIMEOUT: u8 = 9;
 pub const STORED_COMMIT: u8 = 10;
 /// The first byte of a part with the arguments of [`Raft::handle_unlisted_node`].
 pub const UNLISTED_NODE: u8 = 11;
-/// The only byte of a part that stands for [`Raft::require_commission`].
+/// The only byte of a part that indicates that [`Config::without_commissioning`] is off.
 pub const REQUIRE_COMMISSION: u8 = 12;
 /// The first byte of a part with the argument of [`Raft::commission`].
 pub const COMMISSION: u8 = 13;
@@ -88,6 +88,8 @@ pub const TIME_STAMPS: u8 = 20;
 pub const GATE: u8 = 21;
 /// The first byte of a part with the first term for whose leader a controller is not settled.
 pub const UNSETTLED_FROM: u8 = 22;
+/// The only byte of a part that stands for [`Raft::handle_snapshot_started`].
+pub const SNAPSHOT_STARTED: u8 = 23;
 
 /// An item of a recording.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -226,6 +228,7 @@ impl<'a> RecordedRaft<'a> {
         write(config.recorder.filter(|_| recovered.promise.0 > 0), PROMISE, &recovered.promise);
         write(config.recorder, STORED_COMMIT, &recovered.committed);
         write(config.recorder, GENERATIONS, &recovered.generations);
+        write(config.recorder.filter(|_| !config.without_commissioning), REQUIRE_COMMISSION, &());
         Ok(Self { recorder: config.recorder, raft, now, flushed, applied, summary: Summary::default() })
     }
 

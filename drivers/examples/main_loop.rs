@@ -51,6 +51,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 fn start(id: NodeId, network: &'static Network) -> Result<Controller, Box<dyn Error>> {
     let mut config = Config::new(id, ClusterId::derive(b"my machine"), NodeSet::first(NODES as u32));
     config.lease_drift = Some(1000);
+    config.without_commissioning = true; // the logs are in RAM, so each start is the first
     let owner = Owner { cluster: config.cluster, node: id };
     let store = keep(Store::new(Ram::new(), owner, Layout { log_pages: 4, snapshot_pages: 1 })?);
     let link = keep(network.endpoint(id).ok_or("the network has no such node")?);

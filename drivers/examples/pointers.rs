@@ -63,7 +63,8 @@ fn main() -> Result<(), Box<dyn Error>> {
 
 /// Starts a node. Each of its tasks runs by itself, so that you see the pointers move one by one.
 fn start(id: NodeId, executor: &Executor, network: &'static Network) -> Result<Node<'static, Host>, Box<dyn Error>> {
-    let config = Config::new(id, ClusterId::derive(b"pointers"), NodeSet::first(3));
+    let mut config = Config::new(id, ClusterId::derive(b"pointers"), NodeSet::first(3));
+    config.without_commissioning = true; // the logs are in RAM, so each start is the first
     let owner = Owner { cluster: config.cluster, node: id };
     let store = PagedLog::new(Ram::new(), owner, Layout { log_pages: 8, snapshot_pages: 0 })?;
     let link = network.endpoint(id).ok_or("no such node")?;

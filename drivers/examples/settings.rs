@@ -43,7 +43,7 @@ async fn report(service: Service<Settings>) -> Result<()> {
 async fn main() -> Result<()> {
     let arguments = Vec::from_iter(std::env::args().skip(1));
     let [id, addresses, changes @ ..] = &arguments[..] else {
-        bail!("usage: ID ADDRESSES [NAME=VALUE]...");
+        bail!("usage: ID ADDRESSES [commission] [NAME=VALUE]...");
     };
     let id = NodeId::new(id.parse()?).context("no such id")?;
     let addresses: Vec<_> = addresses.split(',').map(str::parse).collect::<Result<_, _>>()?;
@@ -52,7 +52,11 @@ async fn main() -> Result<()> {
     let config = ServiceConfig::new(id, &addresses, format!("log-{id}"), key);
     let service = Service::start(config, Settings::default()).await?;
     for change in changes {
-        println!("{change}: {}", service.propose(change.as_bytes()).await?.escape_ascii());
+        if change == "commission" {
+            service.node().wait_and_commission().await?;
+        } else {
+            println!("{change}: {}", service.propose(change.as_bytes()).await?.escape_ascii());
+        }
     }
     let job = tokio::spawn(async move { service.run_exclusively(|_| report(service)).await? });
     tokio::select! {

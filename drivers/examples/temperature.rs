@@ -4,8 +4,9 @@
 //! cargo run -p quoring --example temperature 0        also 1 and 2, each in a terminal of its own
 //! ```
 //!
-//! When all three have started, type a number to change the temperature, or press Enter to read it.
-//! Kill any process, and start it again. For a program of your own:
+//! For the first start, add `commission` after the 0. When all three have started, type a number to
+//! change the temperature, or press Enter to read it. Kill any process, and start it again. For a
+//! program of your own:
 //!
 //! ```toml
 //! [dependencies]
@@ -72,13 +73,17 @@ fn run() -> Result<(), Box<dyn Error>> {
     let id = std::env::args().nth(1).and_then(|id| NodeId::new(id.parse().ok()?)).ok_or("which node: 0 to 2?")?;
     let nodes = NodeSet::first(NODES as u32);
     let address = |id: NodeId| SocketAddr::from(([127, 0, 0, 1], 7400 + u16::from(id.get())));
-    let config = Config::new(id, ClusterId::derive(b"my house"), nodes);
+    let mut config = Config::new(id, ClusterId::derive(b"my house"), nodes);
+    config.trusts_network = true; // the nodes use the loopback; on a network, use `Sealed`
     let store = FileLog::open(format!("temperature-{id}"), config.cluster, id, FileSize::default())?;
     let transport = UdpTransport::bind(address(id), &nodes.iter().map(|id| (id, address(id))).collect::<Vec<_>>())?;
     let memory: &mut resources!(Host, nodes: NODES, frame: FRAME) = Box::leak(Box::new(Resources::new()));
     let (node, mut committed, runner) = block_on(quoring::new(config, store, transport, SystemClock::new(), memory))?;
 
     thread::spawn(move || block_on(runner.run()));
+    if std::env::args().nth(2).is_some_and(|word| word == "commission") {
+        thread::spawn(move || block_on(node.wait_and_commission()));
+    }
     thread::spawn(move || operate(node));
     loop {
         match block_on(committed.update(&mut Room)) {

@@ -99,7 +99,8 @@ pub trait Application {
     /// Any error from the writer.
     async fn save(&self, snapshot: &mut impl StateWriter) -> Result<(), SaveError>;
 
-    /// Replaces the whole state with the snapshot's. Trailing bytes are ignored.
+    /// Replaces the whole state with the snapshot's. Bytes that it leaves unread must be zero:
+    /// otherwise the node halts, because it would lose data.
     ///
     /// # Errors
     /// Any error from the reader, or [`RestoreError::Refused`] for a state that this firmware does
@@ -110,7 +111,10 @@ pub trait Application {
     async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError>;
 
     /// Writes the data that must match on all nodes into `digest`; by default, the whole state.
-    /// Only [`Committed::compare_states`] uses it.
+    /// A node whose digest differs from the majority's halts: see [`Committed::compare_states`].
+    ///
+    /// Implement it if equal states can save different bytes: those of a hash map, or of two
+    /// firmware versions during an update.
     ///
     /// # Errors
     /// The same as `save`.
@@ -166,6 +170,12 @@ impl<const SIZE: usize> Application for ByteState<SIZE> {
     async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError> {
         snapshot.fill(&mut self.bytes).await
     }
+}
+
+/// Checks the bytes of a snapshot that this firmware does not read. Later firmware may have appended
+/// fields, which are no loss while they are zero.
+pub(crate) fn check_unread(bytes: &[u8]) -> Result<(), RestoreError> {
+    if bytes.iter().all(|&byte| byte == 0) { Ok(()) } else { Err(RestoreError::Refused) }
 }
 
 /// The destination of a saved state: a snapshot, or a `Vec` in tests.
@@ -260,5 +270,16 @@ impl StateWriter for DigestWriter {
     async fn write(&mut self, bytes: &[u8]) -> Result<(), SaveError> {
         self.add(bytes);
         Ok(())
+    }
+
+    /// A replica within the application writes no fingerprint, which depends on the firmware.
+    #[cfg(feature = "typed")]
+    fn typed_context(&self) -> Option<TypedContext> {
+        Some(TypedContext {
+            #[cfg(feature = "versions")]
+            command_version: self.command_version,
+            space: 0,
+            is_initial: false,
+        })
     }
 }

@@ -15,8 +15,6 @@ mod check;
 pub mod embassy;
 mod on_board;
 #[cfg(feature = "std")]
-mod spelling;
-#[cfg(feature = "std")]
 pub mod system;
 
 pub use check::{LostTime, check_runs_during};

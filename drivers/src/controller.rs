@@ -41,6 +41,7 @@
 pub(crate) mod binding;
 pub(crate) mod commands;
 pub(crate) mod cycle;
+mod entry_rate;
 pub(crate) mod error_code;
 mod error_text;
 mod gate;
@@ -50,7 +51,6 @@ pub(crate) mod inputs;
 pub(crate) mod maintenance;
 pub(crate) mod outputs;
 pub(crate) mod pins;
-mod progress;
 #[cfg(feature = "controller")]
 mod rust;
 pub(crate) mod setup;

@@ -20,7 +20,8 @@
 //!
 //! This is a replicated counter. Each line of a client adds one, and the reply is the new count.
 //! Only the leader accepts these commands. With [sessions](crate::guide::clients), each node does,
-//! and a client can repeat a command safely.
+//! and a client can repeat a command safely. For the first start, an operator must also trigger
+//! [`Node::wait_and_commission`](crate::Node::wait_and_commission).
 //!
 //! ```no_run
 //! use std::net::SocketAddr;
@@ -29,6 +30,7 @@
 //! use futures_lite::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 //! use quoring::event_loop::{EventLoop, LoopClock, LoopUdp, TcpListener, TcpStream};
 //! use quoring::store::file::{FileLog, FileSize};
+//! use quoring::transport::sealed::{Sealed, SipMac};
 //! use quoring::*;
 //!
 //! struct Host;
@@ -36,7 +38,7 @@
 //! impl Platform for Host {
 //!     type Mutex = mutex::NoopRawMutex; // one thread needs no lock
 //!     type Store = FileLog<1440>;
-//!     type Transport = LoopUdp;
+//!     type Transport = Sealed<Self::Mutex, LoopUdp, LoopClock, 2>;
 //!     type Clock = LoopClock;
 //! }
 //!
@@ -64,10 +66,13 @@
 //!     }
 //! }
 //!
-//! fn run(config: Config, own: SocketAddr, peers: &[(NodeId, SocketAddr)]) -> Result<(), Failure> {
+//! type Peers = [(NodeId, SocketAddr)];
+//!
+//! fn run(config: Config, key: [u8; 16], own: SocketAddr, peers: &Peers) -> Result<(), Failure> {
 //!     let event_loop = EventLoop::new()?;
 //!     let clock = event_loop.clock();
 //!     let udp = LoopUdp::bind(&event_loop, own, peers)?;
+//!     let udp = Sealed::new(udp, clock.clone(), &config, SipMac, key)?;
 //!     let log = FileLog::open("counter", config.cluster, config.id, FileSize::default())?;
 //!     let memory = Box::leak(Box::new(Memory::new()));
 //!     let start = quoring::new(config, log, udp, clock.clone(), memory);

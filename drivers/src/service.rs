@@ -1,5 +1,5 @@
-//! A complete node for a program on `tokio` or any other executor: a log in a folder, authenticated
-//! UDP, and your application. [Tokio service](crate::guide::tokio) shows a complete program.
+//! A complete node for a program on `tokio` or any other executor: a log in a folder, encrypted UDP,
+//! and your application. [Tokio service](crate::guide::tokio) shows a complete program.
 
 mod jobs;
 mod locked;
@@ -88,6 +88,9 @@ struct Running<A> {
 impl<A: Application + Send> Service<A> {
     /// Opens the log or creates it, and starts the node with the initial state of the application.
     ///
+    /// A new cluster serves nothing until an operator confirms its first start: call
+    /// [`Node::wait_and_commission`] on [`node`](Self::node) for that.
+    ///
     /// # Errors
     /// The address, the folder, the key or a setting cannot be used. The message says which.
     pub async fn start(settings: ServiceConfig, application: A) -> io::Result<Self> {
@@ -158,8 +161,8 @@ impl<A: Application + Send> Service<A> {
         let _ = self.unless_stopped(self.0.node.transfer(None)).await;
     }
 
-    /// Waits until the node stops, because its disk has failed or the application has panicked, and
-    /// returns the reason.
+    /// Waits until the node stops, and returns the reason: its disk has failed, its state differs
+    /// from that of the others, or the application has panicked.
     pub async fn stopped(&self) -> io::Error {
         io::Error::other(self.0.failure.wait().await.as_str())
     }

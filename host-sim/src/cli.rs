@@ -23,7 +23,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result};
-use clap::{Args, CommandFactory, Parser, Subcommand};
+use clap::{Args, Parser, Subcommand};
 use indicatif::{ProgressBar, ProgressStyle};
 
 use self::bound::Bound;
@@ -167,7 +167,7 @@ pub fn main() -> ExitCode {
             return ExitCode::SUCCESS;
         }
         Err(error) => {
-            eprintln!("{}", with_usage(&error.to_string(), std::env::args().nth(1).as_deref()));
+            eprint!("{error}");
             return code_of_refusal();
         }
     };
@@ -236,25 +236,6 @@ fn progress_bar(length: u64, unit: &str) -> ProgressBar {
     ProgressBar::new(length).with_style(style.expect("the template is valid"))
 }
 
-/// Adds the usage of a subcommand to the message of a usage error.
-fn with_usage(message: &str, subcommand: Option<&str>) -> String {
-    let message = message.trim_end();
-    // The parser adds the usage itself to some messages, and leaves it out if a value is wrong.
-    if message.contains("Usage:") {
-        return message.into();
-    }
-    let mut cli = Cli::command();
-    cli.build();
-    let usage = match subcommand.and_then(|name| cli.find_subcommand_mut(name)) {
-        Some(command) => command.render_usage(),
-        None => cli.render_usage(),
-    };
-    match message.split_once("\n\nFor more") {
-        Some((what, more)) => format!("{what}\n\n{usage}\n\nFor more{more}"),
-        None => format!("{message}\n\n{usage}"),
-    }
-}
-
 impl RunOptions {
     fn read(&self) -> Result<Options> {
         let options = self.cluster.with_seed(self.seed);
@@ -284,19 +265,9 @@ pub(crate) fn size(text: &str) -> Result<u32, String> {
 /// The units k and M, KiB and MiB stand for powers of 1024.
 pub(crate) fn address(text: &str) -> Result<i64, String> {
     let text = text.trim().replace('_', "").to_ascii_lowercase();
-    let bytes = if let Some(digits) = text.strip_prefix("0x") {
-        u64::from_str_radix(digits, 16).ok()
-    } else {
-        let digits = text.trim_end_matches(|c: char| !c.is_ascii_digit());
-        let shift = match text[digits.len()..].trim_start() {
-            "" | "b" => 0,
-            "k" | "kb" | "kib" => 10,
-            "m" | "mb" | "mib" => 20,
-            unit => {
-                return Err(format!("'{unit}' is not a unit; use bytes, KiB or MiB, or 0x before hexadecimal digits"));
-            }
-        };
-        digits.parse().ok().and_then(|number: u64| number.checked_mul(1 << shift))
+    let bytes = match text.strip_prefix("0x") {
+        Some(digits) => u64::from_str_radix(digits, 16).ok(),
+        None => parse_size::Config::new().with_binary().parse_size(text).ok(),
     };
     let bytes = bytes.filter(|bytes| *bytes < ADDRESS_LIMIT).map(|bytes| bytes as i64);
     bytes.ok_or_else(|| "write a number of bytes, such as 2048, 0x800, 2k or 4KiB".into())

@@ -1,12 +1,6 @@
 //! Memory dumps, in the formats that flash tools and debuggers write.
-//!
-//! | module | contents |
-//! |---|---|
-//! | `elf`, `records`, `uf2` | the formats that give addresses to their bytes |
-//! | `kind` | text encodings, and detection of files that are not dumps |
 
 mod elf;
-mod kind;
 mod records;
 mod uf2;
 
@@ -16,17 +10,20 @@ use std::ops::Range;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
+use encoding_rs_io::DecodeReaderBytes;
 use memchr::memmem;
 
 pub(crate) use self::elf::read_elf;
-pub(crate) use self::kind::{SAMPLE, decode_text, describe_file, describe_packed};
-pub(crate) use self::records::{has_records, read_intel_hex, read_srec, write_intel_hex, write_srec};
-pub(crate) use self::uf2::{UF2_PAYLOAD, is_uf2, read_uf2, write_uf2};
+pub(crate) use self::records::{read_intel_hex, read_srec, write_intel_hex, write_srec};
+pub(crate) use self::uf2::{UF2_PAYLOAD, UF2_START, read_uf2, write_uf2};
 
 /// Size in bytes of the largest dump.
 pub(crate) const FILE_LIMIT: u64 = 256 << 20;
 /// What to do with a larger one.
 pub(crate) const SIZE_ADVICE: &str = "copy the part that you need to a file, for instance with dd";
+/// What to do with a file in which nothing was found.
+pub(crate) const FORMATS: &str = "the file must contain raw bytes or ELF, or be named .hex, .srec or .uf2 for Intel \
+                                  HEX, S-records or UF2; unpack an archive, and convert a hex dump with xxd -r";
 /// The end of the addresses. Sums of addresses and sizes cannot overflow.
 pub(super) const ADDRESS_LIMIT: u64 = 1 << 60;
 
@@ -61,21 +58,20 @@ struct Segment {
 }
 
 impl Dump {
-    /// Decodes a file, whose format is recognized by its contents.
+    /// Decodes a file in this format, or else as ELF or raw bytes.
     ///
     /// # Errors
     /// The file has a format with addresses, and is damaged.
-    pub(crate) fn decode(file: Vec<u8>) -> Result<Self> {
-        let decoded = if is_uf2(&file) {
-            Some(read_uf2(&file))
-        } else if file.starts_with(&object::elf::ELFMAG) {
-            read_elf(&file).transpose()
-        } else if has_records(&file, ':') {
-            Some(read_intel_hex(&decode_text(&file)))
-        } else if has_records(&file, 'S') {
-            Some(read_srec(&decode_text(&file)))
-        } else {
-            None
+    pub(crate) fn decode(file: Vec<u8>, format: Option<DumpFormat>) -> Result<Self> {
+        // As raw bytes, its blocks would look like a damaged log.
+        let is_misnamed = format.is_none() && file.starts_with(UF2_START);
+        ensure!(!is_misnamed, "the file begins like UF2: name it .uf2, or else .raw");
+        let decoded = match format {
+            Some(DumpFormat::Uf2(_)) => Some(read_uf2(&file)),
+            Some(DumpFormat::IntelHex) => Some(read_intel_hex(&decode_text(&file))),
+            Some(DumpFormat::Srec) => Some(read_srec(&decode_text(&file))),
+            Some(DumpFormat::Elf) | None if file.starts_with(&object::elf::ELFMAG) => read_elf(&file).transpose(),
+            _ => None,
         };
         let Some(dump) = decoded else {
             let segments = vec![Segment { address: 0, place: 0..file.len() }];
@@ -175,6 +171,22 @@ impl Segment {
 }
 
 impl DumpFormat {
+    /// Returns the format for a file name's extension, or for the value of an option.
+    pub(crate) fn of_extension(extension: &str) -> Option<Self> {
+        match extension.to_ascii_lowercase().as_str() {
+            "hex" | "ihex" | "ihx" => Some(Self::IntelHex),
+            "srec" | "s19" | "s28" | "s37" | "mot" => Some(Self::Srec),
+            "uf2" => Some(Self::Uf2(None)),
+            "raw" => Some(Self::Raw),
+            "elf" => Some(Self::Elf),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn of_path(path: &Path) -> Option<Self> {
+        Self::of_extension(path.extension()?.to_str()?)
+    }
+
     /// Returns the words for a place in a dump, such as `byte 4096` or `address 0x8004000`.
     pub(crate) fn place(self, address: i64) -> String {
         if self == Self::Raw { format!("byte {address}") } else { format!("address {address:#x}") }
@@ -189,6 +201,13 @@ impl DumpFormat {
             Self::Elf => "ELF",
         }
     }
+}
+
+/// Decodes UTF-8, or UTF-16 with a byte order mark. Other bytes become replacement characters.
+pub(crate) fn decode_text(file: &[u8]) -> String {
+    let mut text = Vec::new();
+    DecodeReaderBytes::new(file).read_to_end(&mut text).expect("a slice can be read");
+    String::from_utf8_lossy_owned(text)
 }
 
 /// The number of bytes that are read from a device or a pipe, which may never end.
@@ -225,7 +244,7 @@ mod tests {
     use super::*;
 
     fn decode(text: &str) -> Result<Dump> {
-        Dump::decode(text.into())
+        Dump::decode(text.into(), DumpFormat::of_extension(if text.starts_with(':') { "hex" } else { "srec" }))
     }
 
     #[test]

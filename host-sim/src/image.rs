@@ -27,7 +27,7 @@ pub(crate) use self::headers::*;
 use self::no_log::{FoundVote, contents_without_pages, other_version};
 pub(crate) use self::output::*;
 pub(crate) use self::placement::*;
-use crate::dump::{Dump, DumpFormat, FILE_LIMIT, SIZE_ADVICE, describe_packed, read_file};
+use crate::dump::{Dump, DumpFormat, FILE_LIMIT, SIZE_ADVICE, read_file};
 
 /// The image of a log. Most sizes are also in the page headers, so the options are rarely
 /// necessary.
@@ -36,12 +36,15 @@ pub(crate) struct LogImage {
     /// A dump of a flash chip (raw, Intel HEX, S-records, UF2 or ELF; up to 256 MiB), a log file,
     /// or its folder.
     ///
-    /// The format is autodetected. Intel HEX and S-record lines may be in any order, in UTF-8 or
-    /// UTF-16. From UF2, the flash blocks of the family with the log are read. From ELF, the loaded
-    /// segments are read at their physical addresses, and so are allocated sections outside them.
-    /// The size limit is 64 MiB for a device or pipe, and 4 GiB for a log file.
+    /// The extensions .hex, .srec and .uf2 select those formats. Intel HEX and S-record lines may
+    /// be in any order. From UF2, the flash blocks of the family with the log are read. From ELF,
+    /// the loaded segments are read at their physical addresses, and so are allocated sections
+    /// outside them. The size limit is 64 MiB for a device or pipe, and 4 GiB for a log file.
     #[arg(value_name = "IMAGE")]
     pub(crate) path: PathBuf,
+    /// The format of the image, if its extension does not tell: raw, hex, srec, uf2 or elf.
+    #[arg(long, value_parser = |name: &str| DumpFormat::of_extension(name).ok_or("use raw, hex, srec, uf2 or elf"))]
+    format: Option<DumpFormat>,
     /// The offset of the first page in the image, such as 16k or 0x4000; or its address, if the
     /// file has addresses. By default, the log is located automatically.
     #[arg(long, value_name = "BYTES", value_parser = crate::cli::address)]
@@ -118,12 +121,7 @@ impl LogImage {
     fn place(&self, bytes: Vec<u8>) -> Result<Result<PlacedLog, Contents>> {
         let no_log = |outcome| Ok(Err(Contents::without_log(outcome)));
         let is_place_given = self.offset.is_some() || !self.sectors.is_empty();
-        // An archive can contain the pages unchanged, with bytes of its own between them.
-        if let Some(packed) = describe_packed(&bytes).filter(|_| !is_place_given) {
-            let other_way = "or give --offset if it is a dump of a flash that begins with such a file";
-            return no_log(StartOutcome::NoLog(format!("{packed}, {other_way}")));
-        }
-        let dump = match Dump::decode(bytes) {
+        let dump = match Dump::decode(bytes, self.format.or_else(|| DumpFormat::of_path(&self.path))) {
             Ok(dump) => dump,
             Err(error) => return no_log(StartOutcome::Unreadable(error.to_string())),
         };

@@ -1,10 +1,11 @@
-//! The replicated key-value store behind `quoring serve` and the example `key_value`.
+//! The replicated key-value store behind `quoring serve`.
 //!
 //! | file | contents |
 //! |---|---|
 //! | `node.rs` | a node: its memory and its tasks |
 //! | `applier.rs`, `map.rs` | the application and its snapshots |
 //! | `listener.rs`, `service.rs` | the server for clients: connections, sessions and reads |
+//! | `token.rs` | the secret of clients, and who may present it |
 //! | `client.rs`, `waiting.rs` | a client that repeats a command until it has a response |
 //! | `operator.rs`, `control.rs` | the commands for a running node, and their socket |
 //! | `reserve.rs` | whether the cluster can spare a node |
@@ -19,7 +20,6 @@ mod messages;
 
 pub(crate) mod addresses;
 mod applier;
-mod arguments;
 pub(crate) mod client;
 mod command;
 mod connection;
@@ -43,36 +43,8 @@ pub(crate) mod signals;
 pub(crate) mod start;
 mod status;
 mod stop;
-pub(crate) mod text;
+pub(crate) mod token;
 mod waiting;
-
-use std::process::ExitCode;
-
-use self::arguments::{Arguments, USAGE};
-use self::key::ClusterKey;
-
-/// Runs the command line of the example `key_value` with the arguments of this process.
-pub fn main() -> ExitCode {
-    let result = match Arguments::parse(std::env::args_os().skip(1)) {
-        Ok(Arguments::Help) => {
-            println!("{USAGE}");
-            return ExitCode::SUCCESS;
-        }
-        Ok(Arguments::NewKey(path)) => {
-            ClusterKey::create_next(&path).map(|steps| println!("{steps}")).map_err(Into::into)
-        }
-        Ok(Arguments::Node(options)) => Err(node::run(options)),
-        Ok(Arguments::Client(options)) => client::run(options),
-        Ok(Arguments::Control { folder, command }) => control::ask(&folder, &command),
-        Err(error) => {
-            say_last(&format!("{error}\n\n{USAGE}"));
-            return ExitCode::from(2);
-        }
-    };
-    let Err(error) = result else { return ExitCode::SUCCESS };
-    say_last(&error.to_string());
-    ExitCode::FAILURE
-}
 
 /// Prints the last message of the process, after all earlier ones.
 pub(crate) fn say_last(message: &str) {

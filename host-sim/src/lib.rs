@@ -14,8 +14,8 @@
 //! [`check`] tests your own application in the same way.
 //!
 //! The default feature `tools` adds the command line and all that only it needs. A firmware's tests
-//! build faster with `default-features = false`, which leaves out the public items `cli`,
-//! `key_value`, `repeat` and `Repetition`.
+//! build faster with `default-features = false`, which leaves out the public items `cli`, `repeat`
+//! and `Repetition`.
 //!
 //! | module | contents | feature |
 //! |---|---|---|
@@ -44,7 +44,7 @@ mod duration;
 #[cfg(feature = "tools")]
 mod image;
 #[cfg(feature = "tools")]
-pub mod key_value;
+mod key_value;
 mod log_memory;
 mod pictures;
 #[cfg(feature = "tools")]

@@ -37,7 +37,8 @@ pub struct Repetition {
 pub fn repeat(files: &[PathBuf]) -> Result<Repetition> {
     let mut boards = Vec::new();
     for file in files {
-        let board = find_parts(read_file(file, FILE_LIMIT, SIZE_ADVICE)?).and_then(|parts| repeat_board(&parts));
+        let board = find_parts(read_file(file, FILE_LIMIT, SIZE_ADVICE)?, crate::dump::DumpFormat::of_path(file))
+            .and_then(|parts| repeat_board(&parts));
         boards.push(board.with_context(|| format!("cannot use {}", file.display()))?);
     }
     Ok(Repetition {

@@ -49,7 +49,7 @@ pub(crate) struct Watcher {
 
 impl Watcher {
     pub(crate) fn new(options: WatchOptions) -> Self {
-        Self { options, reader: LogReader::default(), interfaces: Interfaces::new(options) }
+        Self { options, reader: LogReader::new(options.csv_unit), interfaces: Interfaces::new(options) }
     }
 
     /// Reads the next bytes of the log, and writes the resulting narrative lines.

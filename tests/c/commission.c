@@ -7,8 +7,8 @@ static void start_blank(board_t *board)
 {
     power_off(board);
     blank(board);
+    board->config.without_commissioning = false;
     EXPECT(power_on(board), QUORING_OK);
-    EXPECT(quoring_require_commission(board->node), QUORING_OK);
 }
 
 static void all_wait_for_node_0(void)
@@ -25,7 +25,6 @@ static void all_wait_for_node_0(void)
 int main(void)
 {
     board_t *first = &world.boards[0];
-    EXPECT(quoring_require_commission(NULL), QUORING_E_ARGUMENT);
     EXPECT(quoring_commission(NULL), QUORING_E_ARGUMENT);
 
     /* An early call is not remembered, and only one node takes the call. */

@@ -139,6 +139,8 @@ static void nodes_agree_over_udp(void)
         addresses[1] = wrong[at];
         SAYS(quoring_linux_udp_open(links, config, addresses), "write each address");
     }
+    EXPECT(power_on(world.boards), QUORING_E_KEY);
+    world.boards[0].config.key = world.boards[1].config.key = (const uint8_t *)"0123456789abcdef";
     commands_survive_a_restart();
 }
 

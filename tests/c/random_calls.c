@@ -112,6 +112,7 @@ static void configure(quoring_config_t *config, uint8_t *state)
     config->requests = (uint8_t)mostly(2 + random_below(8));
     config->parallel = (uint8_t)mostly(random_below(3));
     config->frames_in_flight = (uint8_t)mostly(0);
+    config->without_commissioning = true;
     config->snapshot_after = mostly(20);
     config->chip_id = OR_NULL(KEY);
     config->chip_id_size = random_below(17);

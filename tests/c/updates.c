@@ -40,8 +40,9 @@ static const char *install(board_t *board, size_t state_size, uint8_t known, uin
 
 static void a_field_that_counts_from_each_update_is_reported(void)
 {
+    const quoring_digests_t digests = {.option.size = sizeof digests, .only_reports = true};
     counts_from = 0;
-    start_old(NULL);
+    start_old(&digests);
     CHECK(strstr(install(&world.boards[1], sizeof(state_t), 0, 0), "a different state on node 1"));
     CHECK(has_event(await_leader(), QUORING_EVENT_STATE_DIFFERS));
     install(&world.boards[0], sizeof(state_t), 0, 0);
@@ -84,9 +85,9 @@ static void firmware_is_checked_before_it_is_installed(void)
     EXPECT(quoring_check_firmware(board->node, 1, 2), QUORING_E_ARGUMENT);
 }
 
-static void a_node_that_differs_halts_if_it_is_told_to(void)
+static void a_node_that_differs_halts(void)
 {
-    const quoring_digests_t digests = {.option.size = sizeof digests, .interval = 10, .halts = true};
+    const quoring_digests_t digests = {.option.size = sizeof digests, .interval = 10};
     start_old(&digests);
     board_t *leader = await_leader(), *wrong = other_than(leader);
     /* The same byte in another piece: the zeros before it count. */
@@ -94,6 +95,17 @@ static void a_node_that_differs_halts_if_it_is_told_to(void)
         board->state.padding[board == wrong ? 164 : 100] = 1;
     }
     run_commands(leader, 40);
+    EXPECT(status_of(wrong).halt, QUORING_E_DIVERGED);
+}
+
+static void a_flipped_bit_is_found_while_the_log_is_idle(void)
+{
+    start_old(NULL);
+    run(60 * SECOND);
+    board_t *wrong = other_than(await_leader());
+    EXPECT(status_of(wrong).halt, QUORING_OK);
+    wrong->state.padding[100] ^= 1;
+    run(11 * SECOND);
     EXPECT(status_of(wrong).halt, QUORING_E_DIVERGED);
 }
 
@@ -125,7 +137,8 @@ int main(void)
     a_field_that_counts_from_a_version_is_the_same_everywhere();
     a_held_version_keeps_the_way_back_open();
     firmware_is_checked_before_it_is_installed();
-    a_node_that_differs_halts_if_it_is_told_to();
+    a_node_that_differs_halts();
+    a_flipped_bit_is_found_while_the_log_is_idle();
     the_comparison_can_be_switched_off();
     a_shorter_configuration_is_refused_and_not_accessed_beyond_its_end();
     return 0;

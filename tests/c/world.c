@@ -167,6 +167,7 @@ void new_world(uint64_t seed, uint8_t nodes)
         config->size = sizeof *config;
         config->cluster = 7;
         config->nodes = nodes;
+        config->without_commissioning = true;
         config->id = board->chip_id[0] = (uint8_t)(board - world.boards);
         board->chip_id[1] = 'Q';
         config->chip_id = board->chip_id;

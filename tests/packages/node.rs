@@ -30,7 +30,8 @@ fn count(starts: &mut [u8; 1], _command: &[u8]) -> Response {
 
 fn main() -> Result<(), Box<dyn Error>> {
     let id = NodeId::new(0).expect("0 to 31");
-    let config = Config::new(id, ClusterId::derive(b"starts"), NodeSet::first(1));
+    let mut config = Config::new(id, ClusterId::derive(b"starts"), NodeSet::first(1));
+    (config.without_commissioning, config.trusts_network) = (true, true);
     let store = FileLog::open("log", config.cluster, id, FileSize::default())?;
     let transport = UdpTransport::bind(SocketAddr::from(([127, 0, 0, 1], 0)), &[])?;
     let memory: &mut resources!(Host, nodes: 3, frame: FRAME) = Box::leak(Box::new(Resources::new()));

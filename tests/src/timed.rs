@@ -38,7 +38,7 @@ pub struct TimedCluster {
 
 impl TimedCluster {
     pub fn new(cluster: Cluster, seed: u64, delay: (u64, u64)) -> Self {
-        Self { cluster, random: Random(seed), delay, ..Self::default() }
+        Self { cluster, random: Random::new(seed), delay, ..Self::default() }
     }
 
     pub fn run(&mut self, ticks: u64) {

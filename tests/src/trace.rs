@@ -55,7 +55,7 @@ pub type Action = (Verb, [u32; 3]);
 
 /// Returns the trace of a seed. Each seed has its own weights for the verbs, and some are 0.
 pub fn generate(seed: u64) -> Vec<Action> {
-    let mut random = Random(seed);
+    let mut random = Random::new(seed);
     let mut weight = |usual: u64| if random.below(4) == 0 { 0 } else { usual * (1 + random.below(4)) };
     let verbs = [
         (Verb::Deliver, 140),

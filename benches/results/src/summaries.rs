@@ -154,7 +154,7 @@ fn failover() -> Result<Table> {
 
 fn speed() -> Result<Table> {
     let leader = "instructions per entry, leader";
-    let on_linux = value("stores", "from the kill of the leader to a write, ms", "`key_value`")?;
+    let on_linux = value("stores", "from the kill of the leader to a write, ms", "`quoring serve`")?;
     Ok(vec![
         row("measurement", ["result"]),
         row("Rust leader: instructions per command", [hundreds(rust(leader)?)]),

@@ -63,7 +63,10 @@ impl Setup {
     }
 
     pub(crate) fn config(&self, board: usize) -> Config {
-        let mut config = Config::new(node_id(board), CLUSTER, NodeSet::first(BOARDS as u32));
+        let mut config = Config {
+            without_commissioning: true,
+            ..Config::new(node_id(board), CLUSTER, NodeSet::first(BOARDS as u32))
+        };
         config.lease_drift = Some(1000);
         let mut shortest_interval = Duration::ZERO;
         if self.link == Link::Rs485 {

@@ -66,8 +66,10 @@ fn count_to(target: u64, nodes: &mut [Node], now: &mut Instant) -> Result<(), Ha
     for _ in 0..1000 {
         *now = *now + Duration::from_millis(10);
         for engine in nodes.iter_mut() {
-            // Followers refuse commands. The leader proposes one at a time.
             let raft = &mut engine.node.raft;
+            // Blank nodes wait for this call. In a product, an operator confirms the first start.
+            _ = raft.commission(*now);
+            // Followers refuse commands. The leader proposes one at a time.
             if engine.application.0 < target && raft.applied() == raft.status().last {
                 _ = raft.propose(*now, &[1]);
             }

@@ -63,7 +63,9 @@ pub struct Vote {
 /// send the length too, and remove the padding. Otherwise `raft.refusals().damaged` grows, and no
 /// cluster forms.
 pub trait Network {
-    /// Sends a message without waiting. It may be lost, duplicated, delayed or reordered.
+    /// Sends a message without waiting. It may be lost, duplicated or reordered, and delayed by
+    /// less than 64 heartbeat intervals. Later ones look like those of a second node with the same
+    /// id, which halts a node.
     fn send(&mut self, to: NodeId, message: &[u8]);
 }
 

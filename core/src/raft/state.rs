@@ -104,6 +104,7 @@ impl State {
         self.read_rounds = ReadRounds::default();
         self.output = Output::new(config, LogIndex::ZERO);
         self.client_limit = ClientLimit::default();
+        self.digests = Digests::default();
         self.leading.normalize(now, now + timeout.times(2));
         self.witness.normalize();
         self.following.normalize();

@@ -46,7 +46,7 @@ pub(super) fn stored(entries: u64) -> Recovered {
 
 /// Returns the configuration of node 0 among this many voters.
 pub(super) fn config(voters: u32) -> Config {
-    Config::new(id(0), ClusterId(7), NodeSet::first(voters))
+    Config { without_commissioning: true, ..Config::new(id(0), ClusterId(7), NodeSet::first(voters)) }
 }
 
 pub(super) fn start_with(node: u8, recovered: Recovered) -> (&'static mut Raft<'static>, Flusher<'static>) {

@@ -4,8 +4,7 @@ use quoring_ring::Kind;
 
 use super::{
     APPLICATION_TIMEOUT, CLOCK_STOP, COMMISSION, DEGRADED, DIGEST, FIT_UNTIL, HAS_JOB, Input, LOCAL_TIMER,
-    REQUIRE_COMMISSION, RecordedRaft, SNAPSHOT_GENERATIONS, TIME_STAMPS, TRANSFER_AT_ONCE, TYPED_STATE, UNLISTED_NODE,
-    write,
+    RecordedRaft, SNAPSHOT_GENERATIONS, TIME_STAMPS, TRANSFER_AT_ONCE, TYPED_STATE, UNLISTED_NODE, write,
 };
 use crate::wire::{FrameError, StateDigest};
 use crate::{
@@ -80,10 +79,6 @@ impl<'a> RecordedRaft<'a> {
         self.input(Some(now), Input::SuspectLeader, |raft| raft.suspect_leader(now));
     }
 
-    pub fn require_commission(&mut self) {
-        self.part(REQUIRE_COMMISSION, &(), Raft::require_commission);
-    }
-
     pub fn commission(&mut self, now: Instant) -> Result<(), CommissionError> {
         self.part(COMMISSION, &now, |raft| raft.commission(now))
     }
@@ -135,6 +130,10 @@ impl<'a> RecordedRaft<'a> {
 
     pub fn set_application_timeout(&mut self, timeout: crate::Duration) {
         self.part(APPLICATION_TIMEOUT, &timeout, |raft| raft.set_application_timeout(timeout));
+    }
+
+    pub fn handle_snapshot_started(&mut self) {
+        self.part(super::SNAPSHOT_STARTED, &(), Raft::handle_snapshot_started);
     }
 
     pub fn handle_flushed(&mut self, now: Instant) {

@@ -33,6 +33,9 @@ impl Changes {
     pub const STATUS: u16 = 256;
     /// There is an [event](crate::Raft::poll_event).
     pub const EVENT: u16 = 512;
+    /// The application should report a digest of its state, or its state may differ from the
+    /// majority's.
+    pub const DIGEST: u16 = 1024;
 
     /// Returns whether one of these changes happened.
     pub const fn has(self, change: u16) -> bool {

@@ -89,8 +89,7 @@ pub enum Wait {
         unfit: NodeSet,
     },
     /// All nodes have responded that their logs are empty. A new cluster starts when an operator
-    /// confirms that with `commission`. Only a node that has called `require_commission` waits for
-    /// this.
+    /// confirms that with `commission`.
     Commission {
         /// The node that must receive the call.
         node: NodeId,

@@ -41,17 +41,19 @@ quoring_request_t quoring_check_firmware(quoring_t *node, uint8_t known, uint32_
 typedef struct {
     quoring_option_t option;
     uint32_t interval; /* entries, the same on all nodes; 0 for 256 */
-    bool halts;        /* a node that differs from the majority halts with QUORING_E_DIVERGED */
+    bool only_reports; /* a node that differs keeps answering and driving with its wrong state */
 } quoring_digests_t;
 
-/* The nodes compare checksums of their states, excluding trailing zeros. The leader reports a
- * difference in quoring_waits_for(), and as QUORING_EVENT_STATE_DIFFERS.
+/* Changes how the nodes compare checksums of their states, which exclude trailing zeros. By
+ * default they do so every 256 entries, or less often above 4 KiB, and every 10 s while the log is
+ * idle. One poll then reads the whole state. The leader reports a difference in
+ * quoring_waits_for(), and as QUORING_EVENT_STATE_DIFFERS. A node that differs from the majority
+ * halts with QUORING_E_DIVERGED.
  *
- * Nodes with `app.state` do so by default. Nodes with `save` need this call: one poll then reads
- * the whole state.
+ * A small library cannot compare states. Its start fails with QUORING_E_FEATURE, unless the program
+ * accepts that with QUORING_NO_DIGESTS.
  *
- * In a cluster with C nodes, a Rust node's digest must also exclude trailing zeros. A leader that
- * does not compare states ignores the other nodes' checksums, and counts them as `damaged`. */
+ * A leader that does not compare states counts the other nodes' checksums as `damaged`. */
 int quoring_add_digests(quoring_config_t *config, const quoring_digests_t *digests);
 
 #ifdef __cplusplus

@@ -107,28 +107,7 @@ impl StateMachine for &Application {
 
     #[cfg(feature = "digests")]
     fn digest(&self, digest: &mut quoring::state::DigestWriter) {
-        add_state(self, digest);
-    }
-}
-
-/// Adds a state to a digest without the zeros at its end, which later firmware may have appended.
-#[cfg(feature = "digests")]
-fn add_state(state: &impl StateMachine, digest: &mut quoring::state::DigestWriter) {
-    use quoring::plain::PIECE;
-
-    let mut piece = [0; PIECE];
-    let mut offset = 0;
-    let mut added = 0;
-    while let len @ 1.. = state.save(offset, &mut piece).min(PIECE) {
-        let mut bytes = &piece[..len];
-        while let [before @ .., 0] = bytes {
-            bytes = before;
-        }
-        if !bytes.is_empty() {
-            (added..offset).for_each(|_| digest.add(&[0]));
-            digest.add(bytes);
-            added = offset + bytes.len();
-        }
-        offset += len;
+        digest.skip_trailing_zeros();
+        digest.add_saved(self);
     }
 }

@@ -40,6 +40,9 @@ pub struct RawConfig {
     pub parallel: u8,
     /// The most messages to one node before its response.
     pub frames_in_flight: u8,
+    pub without_commissioning: u8,
+    pub link_needs_key: u8,
+    pub trusts_network: u8,
     pub snapshot_after: u32,
     pub chip_id: In<u8>,
     pub chip_id_size: usize,
@@ -74,7 +77,7 @@ pub struct RawAdditions {
     pub witness_id: u8,
     pub known_version: u8,
     pub held_version: u8,
-    pub halts_on_difference: u8,
+    pub only_reports_difference: u8,
     /// 100 minus the bus load of the derived timeouts; 0 if they are not derived.
     pub free_bus: u8,
 }

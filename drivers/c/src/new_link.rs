@@ -18,7 +18,8 @@ use crate::link::{AnyLink, OpenLink};
 pub type NewLink = fn(&Settings, &mut Arena) -> Result<&'static mut dyn AnyLink, Code>;
 
 pub fn without_key(settings: &Settings, arena: &mut Arena) -> Result<&'static mut dyn AnyLink, Code> {
-    require(!needs_seal(settings), Code::E_KEY)?;
+    let lacks_key = settings.raw.link_needs_key != 0 && !settings.has_key() && settings.raw.trusts_network == 0;
+    require(!needs_seal(settings) && !lacks_key, Code::E_KEY)?;
     create(settings, arena)
 }
 

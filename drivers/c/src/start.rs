@@ -7,9 +7,10 @@ use quoring::parts::Parts;
 use quoring::store::LogStore;
 use quoring::store::paged::{Layout, Owner, Slices};
 
+use crate::additions::digests::NO_DIGESTS;
 use crate::application::{Application, RawEntry};
 use crate::arena::Arena;
-use crate::code::Code;
+use crate::code::{Code, require};
 use crate::config::{RawConfig, Settings};
 use crate::devices::{self, Store};
 use crate::handle::CNode;
@@ -27,6 +28,8 @@ struct Places {
 
 /// Starts a node. It blocks while it reads the log, and while the flash is busy.
 pub fn start(settings: &Settings, arena: &mut Arena, new_link: NewLink) -> Result<&'static CNode, Code> {
+    // A library that cannot compare states starts only a program that has opted out.
+    require(cfg!(feature = "digests") || settings.raw.additions.digest_interval == NO_DIGESTS, Code::E_FEATURE)?;
     let Some(places) = Places::take(settings, arena) else { return Err(Code::E_MEMORY) };
     let link = new_link(settings, arena)?;
     let store = place_store(settings, places.store, places.buffers)?;

@@ -86,6 +86,7 @@ static int configure(board_t *board)
         .cluster = qrig_has_controller(board) ? 0 : 1,
         .nodes = rig->config.nodes,
         .id = board->id,
+        .without_commissioning = true,
         .now_us = qrig_read_clock,
         .clock_context = board,
         .flash = {.page_size = 2048, .word_size = 8, .log_pages = 8, .snapshot_pages = 1, .writes_in_order = true},

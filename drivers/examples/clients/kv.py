@@ -13,8 +13,10 @@ def send(node: str, line: str) -> str:
     host, port = node.split(":")
     try:
         with socket.create_connection((host, port), timeout=5) as link:
-            link.sendall(line.encode() + b"\n")
-            reply = link.makefile("rb").readline()
+            link.sendall(f"auth {os.environ['QUORING_TOKEN']}\n{line}\n".encode())
+            replies = link.makefile("rb")
+            replies.readline()  # if the node refuses the token, it refuses the line too
+            reply = replies.readline()
     except OSError:
         return "retry"
     return reply[:-1].decode() if reply.endswith(b"\n") else "retry"

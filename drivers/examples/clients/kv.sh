@@ -3,12 +3,14 @@
 # from the GNU core utilities.
 export LC_ALL=C # strings are bytes
 nodes=${PEERS:?}
+: "${QUORING_TOKEN:?}"
 
 # shellcheck disable=SC2016 # The inner shell expands its own arguments.
 send() { # NODE LINE: prints the reply if a whole line arrives
     timeout 5 bash -ec '
         exec 3<>"/dev/tcp/${1%:*}/${1#*:}"
-        printf "%s\n" "$2" >&3
+        printf "auth %s\n%s\n" "$QUORING_TOKEN" "$2" >&3
+        read -r _ <&3 # if the node refuses the token, it refuses the line too
         read -r reply <&3
         printf %s "$reply"' send "$1" "$2" 2>/dev/null
 }

@@ -64,6 +64,8 @@ impl Group {
 impl Transport for Group {
     type Error = io::Error;
 
+    const NEEDS_KEY: bool = true;
+
     async fn send(&self, _: NodeId, datagram: &[u8]) -> io::Result<()> {
         DATAGRAMS.fetch_add(1, Relaxed);
         BYTES.fetch_add(datagram.len(), Relaxed);
@@ -96,7 +98,9 @@ fn run() -> Result<(), Box<dyn Error>> {
 
 /// Starts a node on a thread of its own.
 fn start(id: NodeId, is_separate: bool) -> Result<Node<'static, Host>, Box<dyn Error>> {
-    let config = Config::new(id, ClusterId::derive(b"multicast"), NodeSet::first(NODES as u32));
+    let mut config = Config::new(id, ClusterId::derive(b"multicast"), NodeSet::first(NODES as u32));
+    config.without_commissioning = true; // the logs are in RAM, so each start is the first
+    config.trusts_network = true; // the group stays on this machine
     let owner = Owner { cluster: config.cluster, node: id };
     let store = PagedLog::new(Ram::new(), owner, Layout { log_pages: 32, snapshot_pages: 0 })?;
     let transport = Multicast { node: id, link: Group::join()? };

@@ -117,6 +117,8 @@ pub(crate) struct Multicast<T> {
 impl<T: Transport> Transport for Multicast<T> {
     type Error = T::Error;
 
+    const NEEDS_KEY: bool = T::NEEDS_KEY;
+
     async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), T::Error> {
         self.link.send(peer, &join(&[], message)).await
     }

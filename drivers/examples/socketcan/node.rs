@@ -35,7 +35,8 @@ pub(crate) fn run(arguments: &[String]) -> Result<Infallible, Box<dyn Error>> {
     let [interface, id, options @ ..] = arguments else { return Err(USAGE.into()) };
     let id = NodeId::new(id.parse()?).ok_or(USAGE)?;
     let bus = bus(options)?;
-    let config = Config::new(id, ClusterId::derive(b"counters on CAN"), NodeSet::first(3));
+    let mut config = Config::new(id, ClusterId::derive(b"counters on CAN"), NodeSet::first(3));
+    config.without_commissioning = true; // for this demo: see `Node::commission`
     let clock = SystemClock::new();
     let buffers = Box::leak(Box::new(CanBuffers::<FRAME, 2>::new()));
     let link = Can::new(SocketCan::open(interface, bus)?, clock, &config, bus, buffers)?;

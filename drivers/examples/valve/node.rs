@@ -32,7 +32,9 @@ impl Platform for Host {
 pub(crate) fn run(id: u8, ports: [u16; 3]) -> Result<Infallible, Box<dyn Error>> {
     let (id, nodes, clock) = (NodeId::new(id).ok_or("no such node")?, NodeSet::first(3), SystemClock::new());
     let address = |id: NodeId| SocketAddr::from(([127, 0, 0, 1], ports[usize::from(id.get())]));
-    let config = Config { time_stamps: true, ..Config::new(id, ClusterId::derive(b"my garden"), nodes) };
+    let mut config = Config { time_stamps: true, ..Config::new(id, ClusterId::derive(b"my garden"), nodes) };
+    config.without_commissioning = true; // for this demo: see `Node::commission`
+    config.trusts_network = true; // the nodes use the loopback; on a network, use `Sealed`
     let store = FileLog::open(format!("valve-{id}"), config.cluster, id, FileSize::default())?;
     let transport = UdpTransport::bind(address(id), &nodes.iter().map(|id| (id, address(id))).collect::<Vec<_>>())?;
     let memory: &mut resources!(Host, nodes: 3, frame: FRAME) = Box::leak(Box::new(Resources::new()));

@@ -1,5 +1,6 @@
 //! A log in a folder, for hosts with a file system.
 
+mod board;
 mod doubt;
 mod error;
 mod folder;
@@ -23,6 +24,7 @@ use quoring_ports::{LogStore, Medium, PolledStore, ReadError, SnapshotError, Wri
 use self::doubt::Doubt;
 pub use self::error::Error;
 use self::folder::Folder;
+pub use self::folder::create_private_folder;
 use self::header::{FileHeader, RESERVED};
 pub use self::medium::FileMedium;
 use self::medium::WORD;
@@ -40,8 +42,11 @@ pub const LARGEST: usize = quoring_ring::record_size(u16::MAX as usize);
 /// ```text
 /// lock   is locked while the log is open; not empty once there is a log
 /// log    | file header | pages of the log | snapshot | snapshot |
-/// board  the number of the machine in 4 bytes, if its clock has one
+/// board  the number of the machine, if its clock has one, and the birth times of the files
 /// ```
+///
+/// A copy of the folder does not open, because its node would have forgotten votes and commands.
+/// To move the only copy to another machine or file system, delete `board`.
 ///
 /// The pages have the same format as on flash: see [`PagedLog`].
 ///

@@ -146,7 +146,7 @@ impl MockFlash {
             operations: 0,
             power: Power::On,
             unsynced: Vec::new(),
-            random: Random(0),
+            random: Random::new(0),
         }
     }
 
@@ -171,14 +171,14 @@ impl MockFlash {
 
     /// Sets the seed of the random choices.
     #[must_use]
-    pub const fn with_seed(mut self, seed: u64) -> Self {
+    pub fn with_seed(mut self, seed: u64) -> Self {
         self.set_seed(seed);
         self
     }
 
     /// Sets the seed of the random choices.
-    pub const fn set_seed(&mut self, seed: u64) {
-        self.random = Random(seed);
+    pub fn set_seed(&mut self, seed: u64) {
+        self.random = Random::new(seed);
     }
 
     /// Schedules a power cut in the operation after the next `operations` ones. `tear` selects what

@@ -8,8 +8,8 @@ use crate::Transport;
 
 /// The network between nodes, as a main loop uses it: no call blocks.
 ///
-/// Messages may be lost, duplicated, corrupted, reordered and delayed, but two messages are never
-/// joined. A simple link needs only [`try_send`](Self::try_send) and
+/// Messages may be lost, duplicated, corrupted, reordered, and delayed as for a [`Transport`]. But
+/// two messages are never joined. A simple link needs only [`try_send`](Self::try_send) and
 /// [`try_receive`](Self::try_receive).
 pub trait Link {
     /// Takes a copy of `message` for `peer`. The link must not stay busy forever for a dead peer.

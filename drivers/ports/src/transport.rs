@@ -11,7 +11,9 @@ use crate::LinkReport;
 /// # Contract
 /// 1. **Messages stay separate**: a message may arrive damaged, because its checksum detects that.
 ///    But two messages are never joined.
-/// 2. **Unreliable**: messages may be lost, duplicated, reordered and delayed without limit.
+/// 2. **Unreliable**: messages may be lost, duplicated, reordered and delayed. A delay must stay
+///    below 64 heartbeat intervals. Later messages from before a restart look like those of a
+///    second board with the same id, which halts a node. They never cause a wrong result.
 /// 3. **Shared**: one task for each peer sends while another task receives, all through `&self`.
 /// 4. **Does not block forever**: `send` to a dead peer drops the message after a while.
 /// 5. **Cancel-safe**: dropping a future loses at most the message that it was for.
@@ -27,6 +29,11 @@ pub trait Transport {
     /// Whether the transport returns only messages that their sender has authenticated. The node
     /// then verifies fewer checksums.
     const AUTHENTICATES: bool = false;
+
+    /// Whether strangers can reach the link, as on an IP network or a radio. A node refuses such a
+    /// transport, unless one on top authenticates it or the node
+    /// [trusts the network](quoring_core::Config::trusts_network).
+    const NEEDS_KEY: bool = false;
 
     /// Whether a node may also receive messages for other nodes, as with a radio. The node ignores
     /// them. A transport on top that splits messages must add the receiver's id to each part, and
@@ -96,6 +103,8 @@ impl<T: Transport> Transport for &T {
     const TRAILER: usize = T::TRAILER;
 
     const AUTHENTICATES: bool = T::AUTHENTICATES;
+
+    const NEEDS_KEY: bool = T::NEEDS_KEY;
 
     const BROADCASTS: bool = T::BROADCASTS;
 

@@ -124,7 +124,16 @@ impl<'a, P: Platform> Committed<'a, P> {
     /// # Errors
     /// The node has stopped; see [`Halt`].
     pub async fn next(&mut self) -> Result<Step<'_, 'a, P>, Halt> {
-        Ok(match self.find_step().await? {
+        loop {
+            // There is no step for the digest of an idle state.
+            if let Some(step) = self.find_step().await? {
+                return Ok(self.begin_step(step));
+            }
+        }
+    }
+
+    fn begin_step(&mut self, step: NextStep) -> Step<'_, 'a, P> {
+        match step {
             NextStep::Apply => {
                 self.current = Current::Apply;
                 Step::Apply(Entry { committed: self })
@@ -133,11 +142,11 @@ impl<'a, P: Platform> Committed<'a, P> {
             NextStep::Restore(restoring) => Step::Restore(Restore::new(self, restoring)),
             #[cfg(feature = "time")]
             NextStep::Timer(now) => Step::Timer(now),
-        })
+        }
     }
 
-    /// Ends the current step, and waits for the next one.
-    async fn find_step(&mut self) -> Result<NextStep, Halt> {
+    /// Ends the current step, and waits for the next one; `None` if a digest is due instead.
+    async fn find_step(&mut self) -> Result<Option<NextStep>, Halt> {
         #[cfg(feature = "digests")]
         self.applier.skip_digest();
         match core::mem::replace(&mut self.current, Current::None) {
@@ -156,23 +165,25 @@ impl<'a, P: Platform> Committed<'a, P> {
             };
             match need {
                 ApplierNeed::Pause => yield_now().await,
-                ApplierNeed::Apply => return Ok(NextStep::Apply),
+                ApplierNeed::Apply => return Ok(Some(NextStep::Apply)),
                 ApplierNeed::Entry(index) => {
                     let read = self.shared.use_store(wake).await.read(index, self.applier.buffer).await;
                     self.applier.handle_read(&mut self.shared, index, read)?;
                 }
-                ApplierNeed::Save(snapshot) => return Ok(NextStep::Save(snapshot)),
+                ApplierNeed::Save(snapshot) => return Ok(Some(NextStep::Save(snapshot))),
                 ApplierNeed::Restore(snapshot) => {
                     let mut restoring = Restoring::new(snapshot);
                     match self.restore_table(&mut restoring).await {
-                        Ok(()) => return Ok(NextStep::Restore(restoring)),
+                        Ok(()) => return Ok(Some(NextStep::Restore(restoring))),
                         Err(RestoreError::Halted(halt)) => return Err(halt),
                         // A newer snapshot comes next.
                         Err(_) => {}
                     }
                 }
+                #[cfg(feature = "digests")]
+                ApplierNeed::Digest => return Ok(None),
                 #[cfg(feature = "time")]
-                ApplierNeed::Timer(now) => return Ok(NextStep::Timer(now)),
+                ApplierNeed::Timer(now) => return Ok(Some(NextStep::Timer(now))),
             }
         }
     }

@@ -65,6 +65,7 @@ where
         let Devices { store, transport, clock } = devices.get();
         let store = store.get_mut();
         let message_limit = message_limit::<P>(FRAME);
+        crate::engine::start::check_key::<P::Transport>(&config).map_err(StartError::Config)?;
         check_message_limit(store, message_limit)?;
         store.pause_between_erases();
         store.defer_repairs();

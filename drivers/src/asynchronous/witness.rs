@@ -37,9 +37,9 @@ impl<T: Transport, M: Medium> Witness<T, M> {
     /// witness with an empty medium could accept a late message that was meant for its predecessor.
     ///
     /// # Errors
-    /// The seed is 0, the configuration names another witness, the medium has fewer than two pages,
-    /// or it failed.
+    /// See [`WitnessError`].
     pub async fn new(config: &Config, transport: T, medium: M) -> Result<Self, WitnessError<M::Error>> {
+        crate::engine::start::check_key::<T>(config).map_err(WitnessError::Config)?;
         let voter = Voter::start(config, medium).await?;
         transport.set_incarnation(incarnation(config));
         Ok(Self { voter, transport })

@@ -9,8 +9,6 @@ use async_io::Timer;
 use quoring_core::Instant;
 
 use super::Clock;
-#[doc(hidden)]
-pub use super::spelling::MachineId;
 
 /// The monotonic clock of the host, in microseconds since it was created.
 ///

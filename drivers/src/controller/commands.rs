@@ -26,16 +26,13 @@ use super::binding::Binding;
 use super::cycle::report_health;
 use super::health::Checks;
 
-/// A shorter election timeout does not shorten this time. Commands wait for erases, even if the
-/// heartbeats do not.
-const SHORTEST_COMMIT: Duration = Duration::from_millis(200);
 /// The expiry is at least this many commit times.
 const SHORTEST_EXPIRY: u32 = 3;
 
 impl Checks {
     /// Returns the time that a command may take with a working leader.
     pub fn commit_time(&self) -> Duration {
-        self.settings.election_timeout.max(SHORTEST_COMMIT)
+        self.settings.election_timeout.max(crate::Config::SHORTEST_COMMIT)
     }
 
     /// Returns the time within which a leader must accept an operator's command. It outlasts a

@@ -30,8 +30,6 @@ pub struct ControllerState {
     /// The checks of the inputs and outputs, with the settings and the warning.
     pub checks: Checks,
     pub(super) phase: NodePhase,
-    /// Whether a new cluster forms only after BEGIN, as it does with maintenance.
-    pub(super) needs_commission: bool,
     pub(super) now: Instant,
     /// Whether the next cycle has work at once.
     pub(super) has_work: bool,
@@ -215,9 +213,6 @@ fn start_node<'a>(binding: &mut impl Binding<'a>) {
     let started = binding.start_node();
     binding.state().phase = started.map_or_else(NodePhase::Failed, |()| NodePhase::Running);
     binding.with_node(|node, state| {
-        if state.needs_commission {
-            node.require_commission();
-        }
         node.set_gate(Gate::Settling);
         state.ledger.start(node.raft(), &state.checks);
         state.has_work = true;

@@ -43,7 +43,7 @@ macro_rules! with_result_codes {
             E_TIMEOUTS = ErrorCode::TIMEOUTS.0 =>
                 c"`election_timeout_us` must be above 5000 microseconds, `heartbeat_us` at most a third of it, and \
                   `lease_drift_ppm` below 100000",
-            E_KEY = -29 => c"`key` must be 16 random bytes, and needs the option QUORING_KEY and no macro QUORING_NO_KEY",
+            E_KEY = -29 => c"IP and radio links need a `key`: 16 random bytes, the option QUORING_KEY and no macro QUORING_NO_KEY",
             E_WORD = -30 => c"`word_size` must be 1, 2, 4, 8, 16 or 32",
             E_PAGE = -31 => c"`page_size` must be a multiple of 16 and of `word_size`, from about 3 messages to 1 MiB",
             E_LOG_SPACE = ErrorCode::LOG_SPACE.0 => c"a node needs five pages or more, below 4 GiB. Its 3 `log_pages` or more must hold a few messages",
@@ -53,7 +53,8 @@ macro_rules! with_result_codes {
             E_RANDOM = -35 => c"a witness needs a new number in `random` at each start",
             E_SHARE = ErrorCode::SHARE.0 => c"the timeouts need a larger `share` of the bus, up to 100: raise it, or lengthen them",
             E_WITNESS = ErrorCode::WITNESS.0 => c"add a witness with an id below `nodes`, beside two voters; only it calls quoring_witness_start()",
-            E_FEATURE = -38 => c"the library was built without this addition: link the full one",
+            E_FEATURE = -38 =>
+                c"the library was built without this addition, or without digests: link the full one, or opt out with QUORING_NO_DIGESTS",
             E_ADDITION = -39 => c"a function quoring_add_... has failed: look at its result",
             E_CRC = -72 =>
                 c"`crc32c` differs from quoring_crc32c(): enable the unit's clock, set the polynomial 0x1EDC6F41, \

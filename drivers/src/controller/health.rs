@@ -8,10 +8,10 @@
 
 use quoring_core::{Duration, Instant, Raft};
 
+use super::entry_rate::EntryRate;
 use super::identifiers::{FrameAddress, ReservedIds};
 use super::inputs::{Input, InputKind};
 use super::maintenance::BoardReason;
-use super::progress::{CommandFlow, EntryRate};
 use super::warning::{CycleWarning, WarningKind};
 
 /// The longest time between two cycles.
@@ -91,7 +91,6 @@ pub struct Checks {
     /// The warning about the last frame that was ignored, and when it ends.
     ignored: CycleWarning,
     ignored_end: Instant,
-    progress: CommandFlow,
     entry_rate: EntryRate,
     /// One of the command inputs whose frames must not be lost.
     pub(super) command_input: Option<FrameAddress>,
@@ -134,7 +133,7 @@ impl Checks {
         if raft.leader().is_none() {
             self.leaderless_at = self.now;
         }
-        if self.progress.has_stopped(raft, self.now, self.commit_time()) {
+        if raft.is_blocked() {
             self.miss(BoardReason::Blocked);
         }
         if let Some(value) = self.entry_rate.excess(raft, self.now).filter(|_| self.settings.has_wear) {

@@ -98,14 +98,11 @@ impl Maintenance {
             self.is_id_loaded = true;
             loaded = binding.reserve_id_page().and_then(|()| load_machine_id(binding));
         }
-        let phase = match loaded {
+        binding.state().phase = match loaded {
             Ok(()) if binding.machine_id() == 0 => NodePhase::Blank,
             Ok(()) => NodePhase::New,
             Err(error) => NodePhase::Failed(error),
         };
-        let state = binding.state();
-        state.phase = phase;
-        state.needs_commission = true;
     }
 
     /// Runs the maintenance part of a cycle. `pressed` is the button that a maintenance tool has

@@ -153,11 +153,13 @@ impl Common<'_> {
     /// Notes that the core asks for a snapshot, if it does. Returns whether the applier has work.
     #[inline]
     pub(crate) fn note_changes(&self, changes: Changes) -> bool {
-        let wants_snapshot = changes.has(Changes::SNAPSHOT) && self.snapshot_limit > 0;
-        if wants_snapshot {
+        // Digests are rare, so the applier looks for them where it looks for snapshots.
+        let has_rare_work = changes.has(Changes::SNAPSHOT) && self.snapshot_limit > 0
+            || cfg!(feature = "digests") && changes.has(Changes::DIGEST);
+        if has_rare_work {
             self.snapshot_pending.raise();
         }
-        wants_snapshot || changes.has(Changes::COMMITTED)
+        has_rare_work || changes.has(Changes::COMMITTED)
     }
 
     /// Returns whether there are records to write, or entries may have become purgeable.

@@ -11,7 +11,7 @@ use quoring_core::recording::RecordedRaft as Raft;
 use quoring_core::sessions::{Session, SessionTable};
 use quoring_core::wire::CHUNK_HEADER;
 use quoring_core::{Config, ConfigError, Generations, Instant, Late, Progress, Recovered, Recovery, RecoveryError};
-use quoring_ports::{Clock, LogStore};
+use quoring_ports::{Clock, LogStore, Transport};
 use quoring_ring::{ALIGN, BorrowedStorage, Checksum};
 
 use super::applier::Applier;
@@ -83,6 +83,11 @@ pub(crate) const fn check_sizes(ring: usize, entries: usize, peers: usize, messa
     assert!(sessions <= u16::MAX as usize, "SESSIONS must be below 65,536: a snapshot counts them in 16 bits");
     assert!(peers < quoring_core::NodeId::COUNT, "PEERS must be 31 or less");
     assert!(message_size <= u16::MAX as usize, "FRAME must be below 65,536: lengths on the wire have 16 bits");
+}
+
+/// Checks that strangers cannot send on the link, or that the program accepts that.
+pub(crate) const fn check_key<T: Transport>(config: &Config) -> Result<(), ConfigError> {
+    if T::NEEDS_KEY && !config.trusts_network { Err(ConfigError::NoKey) } else { Ok(()) }
 }
 
 /// Checks that a message has space for a chunk of a snapshot. Call it before the log is read.

@@ -54,12 +54,15 @@ pub enum WitnessEvent {
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum WitnessError<E> {
-    /// The configuration does not name this node as the witness.
+    /// The configuration does not name this node as the witness, or the link needs a key.
     Config(ConfigError),
     /// The [`seed`](Config::seed) is 0. Set it to a new random number at each start.
     NoRandomness,
     /// The medium has fewer than two pages.
     TooFewPages,
+    /// The medium contains a node's log or other data. Check the board's id and the medium's
+    /// address. If the data is not needed, erase it.
+    NotBlank,
     /// The medium failed, so the last vote may not be stored. Start again, or replace the medium.
     Medium(E),
     /// Another witness with this id started earlier. Stop one of them.
@@ -93,6 +96,9 @@ impl<M: Medium> Voter<M> {
             [first, second] => [first.unwrap_or(None), second.unwrap_or(None)],
         };
         let vote = votes.into_iter().flatten().max_by_key(|record| record.vote.term);
+        if vote.is_none() && has_foreign_data(&mut medium) {
+            return Err(WitnessError::NotBlank);
+        }
         let witness = quoring_core::Witness::from_record(config, vote);
         let mut voter = Self { witness, medium, cluster, crc };
         #[cfg(feature = "planted-faults")]
@@ -169,6 +175,29 @@ impl<M: Medium> Voter<M> {
     }
 }
 
+/// Returns whether a medium without a vote contains data that no witness has written.
+///
+/// A power loss in the first vote can leave anything on the first page, so there only a log counts.
+/// The same holds for media without erase, whose content is arbitrary when they are new.
+fn has_foreign_data<M: Medium>(medium: &mut M) -> bool {
+    let Geometry { word, page, pages, erased, .. } = medium.geometry();
+    let step = WitnessVote::SIZE.max(medium.read_size() as usize);
+    let mut has = |at: u32, test: &dyn Fn(&[u8]) -> bool| {
+        let mut bytes = [0; 32];
+        bytes.get_mut(..step).is_some_and(|bytes| medium.read(at, bytes).is_ok() && test(bytes))
+    };
+    if (0..pages).any(|number| has(number * page, &quoring_flash_log::paged::starts_log_page)) {
+        return true;
+    }
+    let Some(erased) = erased else { return false };
+    // A damaged vote, or one of another cluster, may be replaced.
+    let mut at = page + word.max(step as u32);
+    while at < PAGES * page && !has(at, &|bytes| bytes.iter().any(|&byte| byte != erased)) {
+        at += step as u32;
+    }
+    at < PAGES * page
+}
+
 /// Returns the vote on a page. After a power loss, error correction may report a torn one.
 fn read<M: Medium>(
     medium: &mut M,
@@ -196,6 +225,7 @@ impl<E: fmt::Debug> fmt::Display for WitnessError<E> {
             Self::Config(error) => write!(f, "configuration: {error}"),
             Self::NoRandomness => f.write_str("the seed is 0; set it to a new random number at each start"),
             Self::TooFewPages => f.write_str("the medium needs two pages"),
+            Self::NotBlank => f.write_str("the medium has a node's log or other data: check the id, or erase it"),
             Self::Medium(error) => write!(f, "the medium failed: {error:?}"),
             Self::Defect(defect) => f.write_str(defect.text()),
             Self::Clock => f.write_str("the clock went back: extend it to 64 bits, and start again"),

@@ -70,6 +70,8 @@ fn open(sources: &Arc<Sources>, address: SocketAddr) -> io::Result<Socket> {
 impl Transport for LoopUdp {
     type Error = Error;
 
+    const NEEDS_KEY: bool = true;
+
     async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), Error> {
         let (socket, address) = self.peers.route(peer)?;
         let sent = poll_fn(|cx| {

@@ -2,7 +2,7 @@
 
 use core::task::{Poll, ready};
 
-use quoring_core::{Raft, Response, Snapshot};
+use quoring_core::{EntryId, Raft, Response};
 use quoring_ports::{Clock, Link, PolledStore, Write};
 use quoring_ring::Expected;
 
@@ -78,11 +78,12 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
                 let response = front.with_core(|raft| apply(state, &PlainEntry::new(applier), raft));
                 applier.finish(front, &response);
                 #[cfg(feature = "digests")]
-                if let Some(mut digest) = applier.begin_digest(&front.common) {
-                    state.digest(&mut digest);
-                    applier.report_digest(front, digest.value());
+                if applier.needs_digest() {
+                    self.compare_state(state);
                 }
             }
+            #[cfg(feature = "digests")]
+            Some(ApplierNeed::Digest) => self.compare_state(state),
             Some(ApplierNeed::Entry(_)) if !store.is_free() => return Poll::Pending,
             Some(ApplierNeed::Entry(index)) => {
                 let read = store.device.blocking_read(index, applier.buffer);
@@ -90,7 +91,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
             }
             Some(ApplierNeed::Save(snapshot)) => {
                 let saving = Saving::new(front, applier, snapshot);
-                state.begin_save(&context(applier, &snapshot, saving.limit()));
+                state.begin_save(&context(applier, snapshot.last, saving.limit()));
                 self.copying = Copying::Save { saving, offset: 0, len: 0 };
             }
             Some(ApplierNeed::Restore(snapshot)) => {
@@ -103,6 +104,16 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
             })?,
         }
         Poll::Ready(Ok(()))
+    }
+
+    #[cfg(feature = "digests")]
+    #[inline(never)]
+    fn compare_state(&mut self, state: &mut impl StateMachine) {
+        let Self { front, applier, .. } = self;
+        let mut digest = applier.begin_digest(&front.common);
+        state.begin_digest(&context(applier, applier.applied(), 0));
+        state.digest(&mut digest);
+        applier.finish_digest(front, &digest);
     }
 
     fn save(&mut self, state: &impl StateMachine) -> Result<(), UpdateError> {
@@ -157,7 +168,7 @@ impl<S: PolledStore, L: Link + ?Sized, C: Clock> PlainNode<'_, S, L, C> {
         if *offset == 0 {
             // It stays set if a newer snapshot supersedes this one: the state is partly replaced.
             self.is_restoring = true;
-            state.begin_restore(&context(applier, restoring.snapshot(), 0));
+            state.begin_restore(&context(applier, restoring.snapshot().last, 0));
         }
         let len = match restoring.limit(piece_space(applier)) {
             [] => 0,
@@ -190,9 +201,9 @@ fn piece_space<'b>(applier: &'b mut Applier<'_>) -> &'b mut [u8] {
 
 /// `limit` is the space for a state that is saved.
 #[cfg_attr(not(feature = "typed"), expect(unused_variables))]
-fn context(applier: &Applier<'_>, snapshot: &Snapshot, limit: u64) -> SnapshotContext {
+fn context(applier: &Applier<'_>, last: EntryId, limit: u64) -> SnapshotContext {
     SnapshotContext {
-        last: snapshot.last,
+        last,
         #[cfg(feature = "versions")]
         command_version: applier.command_version(),
         #[cfg(feature = "typed")]

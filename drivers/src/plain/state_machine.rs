@@ -6,6 +6,7 @@ use core::fmt;
 use quoring_core::Timestamp;
 use quoring_core::{EntryId, RequestId, Response, Term};
 
+use crate::application::check_unread;
 #[cfg(feature = "digests")]
 use crate::engine::applier::DigestWriter;
 use crate::engine::applier::{Applier, CommandContext};
@@ -63,7 +64,8 @@ pub trait StateMachine {
     /// This firmware cannot read the snapshot. The node stops.
     fn restore(&mut self, offset: usize, piece: &[u8]) -> Result<(), StateRefused>;
 
-    /// Announces the pieces that are saved next, for a state whose form depends on the version.
+    /// Announces the pieces that are saved next, for a state whose form depends on the version. It
+    /// also precedes each [`digest`](Self::digest).
     fn begin_save(&mut self, snapshot: &SnapshotContext) {
         let _ = snapshot;
     }
@@ -114,14 +116,30 @@ pub trait StateMachine {
         self.handle_deadline(context.timestamp());
     }
 
-    /// Adds to `digest` what must be the same on all nodes: by default, all that is saved. Only
-    /// [`PlainNode::compare_states`](super::PlainNode::compare_states) needs it.
+    /// Announces a digest. By default that calls [`save`](Self::save), which may rely on
+    /// [`begin_save`](Self::begin_save).
+    #[cfg(feature = "digests")]
+    #[doc(hidden)]
+    fn begin_digest(&mut self, snapshot: &SnapshotContext) {
+        self.begin_save(snapshot);
+    }
+
+    /// See [`Application::digest`].
     #[cfg(feature = "digests")]
     fn digest(&self, digest: &mut DigestWriter) {
+        digest.add_saved(self);
+    }
+}
+
+#[cfg(feature = "digests")]
+impl DigestWriter {
+    /// Adds all that `state` saves.
+    #[doc(hidden)]
+    pub fn add_saved(&mut self, state: &(impl StateMachine + ?Sized)) {
         let mut piece = [0; PIECE];
         let mut offset = 0;
-        while let len @ 1.. = self.save(offset, &mut piece).min(PIECE) {
-            digest.add(&piece[..len]);
+        while let len @ 1.. = state.save(offset, &mut piece).min(PIECE) {
+            self.add(&piece[..len]);
             offset += len;
         }
     }
@@ -199,7 +217,7 @@ impl<'e> PlainEntry<'e> {
     }
 }
 
-/// As an [`Application`] does, it refuses a shorter state and ignores the rest of a longer one.
+/// As an [`Application`] does, it refuses a shorter state, and a longer one unless the rest is zero.
 impl<const SIZE: usize> StateMachine for ByteState<SIZE> {
     fn apply(&mut self, entry: &PlainEntry<'_>) -> Response {
         Application::apply(self, entry.command)
@@ -210,7 +228,8 @@ impl<const SIZE: usize> StateMachine for ByteState<SIZE> {
     }
 
     fn restore(&mut self, offset: usize, piece: &[u8]) -> Result<(), StateRefused> {
-        copy(piece, self.bytes.get_mut(offset..).unwrap_or_default());
+        let len = copy(piece, self.bytes.get_mut(offset..).unwrap_or_default());
+        check_unread(piece.get(len..).unwrap_or_default()).map_err(|_| StateRefused)?;
         if piece.is_empty() && offset < SIZE { Err(StateRefused) } else { Ok(()) }
     }
 }

@@ -6,6 +6,8 @@ use std::vec::Vec;
 
 use embassy_futures::block_on;
 
+use crate::application::check_unread;
+use crate::engine::applier::DigestWriter;
 #[cfg(feature = "typed")]
 use crate::engine::applier::{StoredFingerprint, TypedContext};
 use crate::{Application, CommandContext, Response, RestoreError, SaveError, StateReader, StateWriter};
@@ -56,7 +58,13 @@ impl<A: Application> Application for Locked<'_, A> {
 
     async fn restore(&mut self, snapshot: &mut impl StateReader) -> Result<(), RestoreError> {
         let state = snapshot.read_rest().await?;
-        block_on(self.lock().restore(&mut Buffered { bytes: state.as_slice(), snapshot }))
+        let mut unread = Buffered { bytes: state.as_slice(), snapshot };
+        block_on(self.lock().restore(&mut unread))?;
+        check_unread(unread.bytes)
+    }
+
+    async fn digest(&self, digest: &mut DigestWriter) -> Result<(), SaveError> {
+        block_on(self.lock().digest(digest))
     }
 }
 

@@ -212,6 +212,7 @@ impl<const NODES: usize, A: Application + Clone + 'static> Cluster<NODES, A> {
         let link = TestLink { id, endpoint, isolated: Rc::clone(&self.isolated) };
         let mut config = Config::new(id, CLUSTER, NodeSet::first(NODES as u32));
         (config.snapshot_after, config.seed) = (SNAPSHOT_AFTER, node as u64);
+        config.without_commissioning = true;
         (self.configure)(&mut config);
         let memory = Box::leak(Box::new(Resources::<TestPlatform, 1024, 128, { MAX_NODES - 1 }, FRAME>::new()));
         let started = block_on(crate::new(config, store, link, self.executor.clock(), memory));

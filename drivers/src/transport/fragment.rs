@@ -202,6 +202,8 @@ impl<M: RawMutex, T: Transport, const FRAGMENT: usize, const FRAME: usize, const
 {
     type Error = Error<T::Error>;
 
+    const NEEDS_KEY: bool = T::NEEDS_KEY;
+
     // Cancel-safe: the next message has another number, so fragments that were sent do no harm.
     async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), Self::Error> {
         let length = u16::try_from(message.len()).ok().filter(|_| message.len() <= FRAME);

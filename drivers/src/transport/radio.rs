@@ -68,6 +68,8 @@ impl Drop for Claim<'_> {
 impl<M: RawMutex, D: PacketRadio, const PEERS: usize> Transport for Radio<M, D, PEERS> {
     type Error = D::Error;
 
+    const NEEDS_KEY: bool = true;
+
     const BROADCASTS: bool = true;
 
     async fn send(&self, _: NodeId, message: &[u8]) -> Result<(), D::Error> {

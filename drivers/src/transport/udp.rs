@@ -80,6 +80,8 @@ impl UdpTransport {
 impl Transport for UdpTransport {
     type Error = Error;
 
+    const NEEDS_KEY: bool = true;
+
     async fn send(&self, peer: NodeId, message: &[u8]) -> Result<(), Error> {
         let (socket, address) = self.peers.route(peer)?;
         socket.unwrap_or(&self.socket).send_to(message, address).await.map(drop).map_err(Error::Io)

@@ -230,6 +230,9 @@ impl<S: TypedState, const BYTES: usize> StateMachine for Replica<S, BYTES> {
     }
 
     #[cfg(feature = "digests")]
+    fn begin_digest(&mut self, _: &SnapshotContext) {}
+
+    #[cfg(feature = "digests")]
     fn digest(&self, digest: &mut DigestWriter) {
         super::stored::digest(&self.state, digest);
     }

@@ -6,6 +6,9 @@ use std::rc::Rc;
 use std::vec::Vec;
 use std::{eprintln, thread, vec};
 
+use rand_xoshiro::SplitMix64;
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
+
 use super::shape::Shape;
 use super::{Replica, TypedState, command, stored};
 use crate::engine::applier::TypedContext;
@@ -65,7 +68,15 @@ pub fn check_typed_update<Old, New, const OLD_BYTES: usize, const NEW_BYTES: usi
             },
         );
         let (old_command, new_command) = (&old_command, &new_command);
-        let mut run = Run { cluster, starts_new, is_new: [false; NODES], seed, random: seed, old_command, new_command };
+        let mut run = Run {
+            cluster,
+            starts_new,
+            is_new: [false; NODES],
+            seed,
+            random: SplitMix64::seed_from_u64(seed),
+            old_command,
+            new_command,
+        };
         let first = run.below(NODES);
         let [second, third] = [1, 2].map(|step| (first + step) % NODES);
         run.exercise();
@@ -144,7 +155,7 @@ struct Run<'c, Old: TypedState, New: TypedState, const OLD_BYTES: usize, const N
     /// The firmware of each node.
     is_new: [bool; NODES],
     seed: u64,
-    random: u64,
+    random: SplitMix64,
     old_command: &'c dyn Fn(u64) -> Old::Command,
     new_command: &'c dyn Fn(u64) -> New::Command,
 }
@@ -154,16 +165,8 @@ where
     Old: TypedState + Clone + Debug + 'static,
     New: TypedState + Clone + Debug + 'static,
 {
-    /// Returns the next number of SplitMix64.
-    const fn random(&mut self) -> u64 {
-        self.random = self.random.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mixed = (self.random ^ self.random >> 30).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94D0_49BB_1331_11EB);
-        mixed ^ mixed >> 31
-    }
-
-    const fn below(&mut self, limit: usize) -> usize {
-        (self.random() % limit as u64) as usize
+    fn below(&mut self, limit: usize) -> usize {
+        (self.random.next_u64() % limit as u64) as usize
     }
 
     fn start(&self, node: usize, start: fn(&Nodes<Old, New, OLD_BYTES, NEW_BYTES>, usize)) {
@@ -220,7 +223,7 @@ where
     fn send_commands(&mut self) {
         let version = self.cluster.command_version(0);
         for _ in 0..3 + self.below(10) {
-            let (sender, random) = (self.below(NODES), self.random());
+            let (sender, random) = (self.below(NODES), self.random.next_u64());
             let bytes = match self.is_new[sender] {
                 false => sendable::<Old, New, OLD_BYTES>(&(self.old_command)(random), version, true, "old", "new"),
                 true => {

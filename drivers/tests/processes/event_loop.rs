@@ -16,9 +16,9 @@ use quoring::event_loop::{EventLoop, LoopUdp, TcpListener, TcpStream};
 use quoring::testing::{check_clock, check_transport};
 use quoring::transport::udp::Error;
 use quoring::{Clock, Instant, Transport};
-use quoring_kit::{ms, node_id, shared};
+use quoring_kit::{leak, ms, node_id, shared};
 
-use crate::sleep;
+use crate::{folder, sleep};
 
 const ANY: (Ipv4Addr, u16) = (Ipv4Addr::LOCALHOST, 0);
 
@@ -284,4 +284,31 @@ fn dropping_the_loop_drops_its_tasks_and_closes_their_connections() {
     run(&event_loop, yield_now());
     drop(event_loop);
     assert_eq!(std::io::read_to_string(&mut client).unwrap(), "hello");
+}
+
+#[test]
+fn a_node_refuses_udp_without_a_key_unless_it_trusts_the_network() {
+    use quoring::store::file::{FileLog, FileSize};
+    use quoring::{ClusterId, Config, ConfigError, NodeSet, StartError};
+
+    struct Host;
+
+    impl quoring::Platform for Host {
+        type Mutex = quoring::mutex::NoopRawMutex;
+        type Store = FileLog<256>;
+        type Transport = LoopUdp;
+        type Clock = quoring::event_loop::LoopClock;
+    }
+
+    for trusts_network in [false, true] {
+        let event_loop = EventLoop::new().unwrap();
+        let config = Config { trusts_network, ..Config::new(node_id(0), ClusterId(7), NodeSet::first(1)) };
+        let size = FileSize::new(4096, 8, 1);
+        let log = FileLog::open(folder(&format!("trusts-{trusts_network}")), config.cluster, config.id, size).unwrap();
+        let udp = LoopUdp::bind(&event_loop, ANY, &[]).unwrap();
+        let memory: &mut quoring::resources!(Host, nodes: 3, frame: 256) = leak(quoring::Resources::new());
+        let started = event_loop.block_on(quoring::new(config, log, udp, event_loop.clock(), memory));
+        assert_eq!(matches!(started, Err(StartError::Config(ConfigError::NoKey))), !trusts_network);
+        assert_eq!(started.is_ok(), trusts_network);
+    }
 }

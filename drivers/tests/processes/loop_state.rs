@@ -37,7 +37,11 @@ struct Board {
 
 impl Board {
     fn start(id: NodeId, fram: MockSpiChip) -> Self {
-        let mut config = Config::new(id, ClusterId::derive(b"loop"), NodeSet::first(3));
+        let mut config = Config {
+            without_commissioning: true,
+            trusts_network: true,
+            ..Config::new(id, ClusterId::derive(b"loop"), NodeSet::first(3))
+        };
         (config.election_timeout, config.heartbeat_interval) = (Duration::from_millis(16), Duration(1600));
         (config.lease_drift, config.seed) = (Some(1000), now().0);
         fram.restore_power();

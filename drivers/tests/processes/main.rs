@@ -1,93 +1,37 @@
-//! Nodes in real time, as processes and on threads. Most tests run the example `key_value`.
+//! Nodes in real time, as processes and on threads.
 
-mod addresses;
-#[cfg(target_os = "linux")]
-mod as_service;
-mod client;
 mod clock;
-mod cluster;
-mod commands;
 mod event_loop;
-mod fairness;
-mod keys;
-mod load;
 mod loop_state;
 mod main_loop;
 mod on_tokio;
-mod outage;
 mod pointers;
-mod replacement;
+mod real_time;
 #[cfg(target_os = "linux")]
 mod socketcan;
 mod threads;
-mod three_nodes;
 mod valve_timer;
 
-use std::io::{self, BufRead, BufReader, Write};
-use std::net::{TcpListener, TcpStream, UdpSocket};
+use std::io;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::Mutex;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::mpsc::{Receiver, channel};
+use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use quoring_kit::{Ended, assert_contains, free_ports, leak, node_id, shared, short_or_full};
+use quoring_kit::{assert_contains, free_ports, leak, node_id, shared};
 
-use crate::client::{Client, Link, MockNode, Process, example, lines_of, run};
-use crate::cluster::{Cluster, QUICK};
-use crate::load::Load;
+use crate::real_time::*;
 
-/// The longest time that a test waits for anything.
-const TIMEOUT: Duration = Duration::from_secs(30);
-
-fn sleep(millis: u64) {
-    thread::sleep(Duration::from_millis(millis));
-}
-
-/// Calls `ask` until it returns a value.
-#[track_caller]
-fn await_some<T>(what: &str, mut ask: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        if let Some(found) = ask() {
-            return found;
-        }
-        assert!(Instant::now() < deadline, "timeout: {what}");
-        sleep(5);
-    }
-}
-
-/// Waits until a condition holds.
-#[track_caller]
-fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    await_some(what, || holds().then_some(()));
-}
-
-/// Returns an empty folder for one test.
-fn folder(name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("key-value-{name}"));
-    _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder).unwrap();
-    folder
-}
-
-/// Copies the folder of a log that a test has opened. A process that another test starts just then
-/// can inherit the lock of the original for a moment.
-fn copy_log(original: &Path, copy: &Path) {
-    fs::create_dir(copy).unwrap();
-    for file in fs::read_dir(original).unwrap().map(Result::unwrap) {
-        fs::copy(file.path(), copy.join(file.file_name())).unwrap();
-    }
-}
-
-fn local(port: u16) -> String {
-    format!("127.0.0.1:{port}")
-}
-
-/// Returns a text in UTF-16, as PowerShell writes it.
-fn utf16(text: &str) -> Vec<u8> {
-    text.encode_utf16().flat_map(u16::to_le_bytes).collect()
+/// Returns the command for an example, which `cargo test --workspace` has built.
+fn example(name: &str, arguments: &[&str]) -> Command {
+    let file = Path::new("examples").join(name).with_extension(std::env::consts::EXE_EXTENSION);
+    let example = std::env::current_exe().unwrap().ancestors().map(|folder| folder.join(&file)).find(|it| it.exists());
+    let example = example.unwrap_or_else(|| panic!("run: cargo build -p quoring --example {name}"));
+    let mut command = Command::new(example);
+    command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command
 }

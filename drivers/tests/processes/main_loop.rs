@@ -2,7 +2,7 @@
 
 use quoring_kit::Ended;
 
-use crate::client::example;
+use crate::example;
 
 #[test]
 fn another_controller_takes_over_with_the_same_position() {

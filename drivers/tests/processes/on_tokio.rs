@@ -3,13 +3,13 @@
 use std::future::pending;
 use std::net::SocketAddr;
 
+use quoring::Clock;
 use quoring::client::Lost;
 use quoring::clock::{OnBoard, system::SystemClock};
 use quoring::service::{Service, ServiceConfig};
 use quoring::store::file::{FileLog, FileSize};
 use quoring::typed::{self, Replica, TypedState};
 use quoring::{Application, ByteState, Response, RestoreError, SaveError, StateReader, StateWriter, Wait};
-use quoring::{Clock, LogStore};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use crate::*;
@@ -33,7 +33,11 @@ fn settings<const NODES: usize>(name: &str) -> [ServiceConfig; NODES] {
     let addresses: [SocketAddr; 4] = free_ports().map(|port| local(port).parse().unwrap());
     let folder = folder(name);
     let key = *b"a test's secret!";
-    std::array::from_fn(|id| ServiceConfig::new(node_id(id), &addresses[..NODES], folder.join(id.to_string()), key))
+    std::array::from_fn(|id| {
+        let mut settings = ServiceConfig::new(node_id(id), &addresses[..NODES], folder.join(id.to_string()), key);
+        settings.config.without_commissioning = true;
+        settings
+    })
 }
 
 async fn start(settings: ServiceConfig) -> io::Result<Counter> {
@@ -187,17 +191,30 @@ async fn no_call_hangs_after_the_application_has_panicked() {
 }
 
 #[tokio::test]
-async fn a_service_knows_its_machine_however_the_id_was_saved() {
-    let [mut settings] = settings("machine");
-    let mut log = <FileLog>::open(&settings.folder, settings.config.cluster, node_id(0), settings.size).unwrap();
-    let board = OnBoard::new(SystemClock::new(), b"first\0", 0).board();
-    log.claim(board.try_into().unwrap()).unwrap();
-    drop(log);
-    let original = settings.folder.clone();
-    settings.folder.set_extension("copy");
-    copy_log(&original, &settings.folder);
-    settings.machine_id = Some("\u{feff}first\n".into());
-    start(settings).await.unwrap();
+async fn a_service_opens_a_log_with_the_bytes_or_with_the_text_of_its_machine_id() {
+    for (name, claimed, opens) in [("bytes", "first\0", true), ("text", "first", true), ("else", "second", false)] {
+        let [mut settings] = settings(&format!("machine-{name}"));
+        let original = settings.folder.with_extension("original");
+        drop(<FileLog>::open(&original, settings.config.cluster, node_id(0), settings.size).unwrap());
+        copy_log(&original, &settings.folder);
+        // As 0.1.6 has written it.
+        let board = OnBoard::new(SystemClock::new(), claimed.as_bytes(), 0).board();
+        fs::write(settings.folder.join("board"), board.to_le_bytes()).unwrap();
+        settings.machine_id = Some("first\0".into());
+        assert_eq!(start(settings).await.is_ok(), opens, "{name}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_service_whose_state_differs_stops() {
+    let mut services = Vec::new();
+    for (mut settings, initial) in settings::<3>("diverged").into_iter().zip([0, 0, 1]) {
+        settings.size = SMALL;
+        services.push(Service::start(settings, ByteState::new([initial], count)).await.unwrap());
+    }
+    services[0].propose(b"add").await.unwrap();
+    let stopped = tokio::time::timeout(2 * TIMEOUT, services[2].stopped()).await.unwrap();
+    assert_contains(&stopped.to_string(), &["differs from that of most nodes"]);
 }
 
 /// Runs a new cluster until all its nodes have a command, and returns their folders.
@@ -322,7 +339,8 @@ fn the_job_of_the_example_goes_on_with_its_settings_after_a_crash() {
     fs::write(folder.join("secret"), "a test's secret!").unwrap();
     let addresses = free_ports().map(local)[..3].join(",");
     let start = |id| {
-        let mut node = Process::start(example("settings", &[id, &addresses, "interval=5"]).current_dir(&folder));
+        let mut node =
+            Process::start(example("settings", &[id, &addresses, "commission", "interval=5"]).current_dir(&folder));
         (lines_of(node.0.stdout.take()), node)
     };
     let mut nodes = Vec::from(["0", "1", "2"].map(start));

@@ -2,7 +2,7 @@
 
 use quoring_kit::{Ended, assert_contains};
 
-use crate::client::example;
+use crate::example;
 
 #[test]
 fn each_pointer_passes_the_commands_of_a_stream_in_its_turn() {

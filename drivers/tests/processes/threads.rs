@@ -35,7 +35,7 @@ async fn apply(mut committed: Committed<'static, Host>) {
 fn start(count: u32) -> &'static [Node<'static, Host>] {
     let (network, voters) = (shared::<MemoryNetwork<_, 3, 256, 16>>(), NodeSet::first(count));
     let nodes = Vec::from_iter(voters.iter().map(|id| {
-        let mut config = Config::new(id, CLUSTER, voters);
+        let mut config = Config { without_commissioning: true, ..Config::new(id, CLUSTER, voters) };
         (config.election_timeout, config.heartbeat_interval) = (ms(200), ms(20));
         let (link, memory) = (network.endpoint(id).unwrap(), leak(Resources::<_, 256, 64, 2, 256, 32>::new()));
         let started = quoring::new(config, log(256 * 1024, 0), link, SystemClock::new(), memory);

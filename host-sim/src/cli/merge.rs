@@ -9,8 +9,7 @@ use clap::Args;
 use serde_json::{Deserializer, Value, json};
 
 use super::print;
-use crate::dump::{read_all, read_file};
-use crate::key_value::text::{MARK, TextLines};
+use crate::dump::{decode_text, read_all, read_file};
 
 /// Size in bytes of all files together. That is enough for some 30,000 failed runs.
 const INPUT_LIMIT: u64 = 64 << 20;
@@ -126,7 +125,7 @@ const COUNTS: &str = "first_seed last_seed runs committed elections witness_comm
 /// Finds the results in the content of a file. A truncated result is an error, because the sum
 /// would lack its seeds.
 fn find_results(file: &Path, content: &[u8]) -> Result<Vec<Value>> {
-    let text = decode(content)?;
+    let text = decode(content);
     const INCOMPLETE: &str = "wait until its job has ended, copy the file again, or repeat the job";
     let (mut results, mut other_lines, mut rest) = (Vec::new(), 0, text.trim_start());
     let mut take = |value: Value| {
@@ -189,12 +188,7 @@ fn check_count(name: &str, value: &Value) -> Result<()> {
 }
 
 /// Returns the text of a file, with LF at the end of each line.
-fn decode(content: &[u8]) -> Result<String> {
-    let mut text = String::new();
-    for line in TextLines::new(content, content.len()) {
-        // A non-text line stays visible: harmless between results, but an error inside one.
-        text.push_str(&line?.text.map_or_else(|_| "?".into(), |line| line.replace(MARK, "")));
-        text.push('\n');
-    }
-    Ok(text)
+fn decode(content: &[u8]) -> String {
+    // Joined files have byte order marks in the middle.
+    decode_text(content).replace("\r\n", "\n").replace('\r', "\n").replace('\u{feff}', "")
 }

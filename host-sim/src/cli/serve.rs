@@ -2,13 +2,14 @@
 
 mod cluster;
 
+use std::env;
 use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::{env, fs};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use clap::Args;
+use quoring::store::file::create_private_folder;
 use quoring::{Duration, NodeId};
 
 use super::print;
@@ -17,6 +18,9 @@ use crate::key_value::addresses::{Address, parse_addresses};
 use crate::key_value::key::ClusterKey;
 use crate::key_value::options::{ClientOptions, NodeOptions, parse_command, parse_id, parse_timeout};
 use crate::key_value::start::Refusal;
+use crate::key_value::token::Token;
+
+const KEY: &str = "cluster.key";
 
 #[derive(Clone, Debug, Args)]
 struct Peers {
@@ -44,9 +48,14 @@ pub(super) struct Serve {
     /// The folder for the logs. Node 0 keeps its log in the folder `node-0` there.
     #[arg(long, value_name = "DIR", default_value = "quoring-data")]
     dir: PathBuf,
-    /// Fail if there is no log, for instance because its disk is not mounted.
+    /// Serve clients on other machines too. Anyone on the network can then read their token and
+    /// values, because TCP is not encrypted.
     #[arg(long)]
-    existing: bool,
+    unencrypted_remote_clients: bool,
+    /// For tests: blank nodes start an empty cluster without `quoring control 0 commission`, also
+    /// after the loss of all logs. --dev implies this.
+    #[arg(long)]
+    without_commissioning: bool,
     /// The election timeout, the same on all nodes: 300ms, 1.5s, or a number of milliseconds.
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = parse_timeout)]
     timeout: Duration,
@@ -79,10 +88,12 @@ pub(super) struct ControlCommand {
     if_spare: bool,
     /// One of these:
     ///
+    ///   commission       confirm the first start of a new cluster, on node 0
     ///   status           print the state of the node
     ///   ready            wait until it has caught up, and the cluster can spare a node
     ///   stop             hand over leadership and exit, as after SIGTERM
     ///   keys             read the key files again
+    ///   token            print the token for clients
     ///   peer ID ADDRESS  use another address for a peer, until the next start
     #[arg(value_name = "COMMAND", required = true, verbatim_doc_comment)]
     command: Vec<String>,
@@ -95,6 +106,10 @@ pub(super) struct ClientCommand {
     /// The node to connect to first.
     #[arg(long, value_name = "ID", default_value = "0", value_parser = parse_id)]
     at: NodeId,
+    /// The folder with cluster.key, from which the token is derived. Default: quoring-data, or else
+    /// /var/lib/quoring. The variable QUORING_TOKEN replaces the key.
+    #[arg(long, value_name = "DIR")]
+    dir: Option<PathBuf>,
     /// put KEY VALUE, get KEY, delete KEY, cas KEY OLD NEW, add KEY NUMBER, members IDS, or status.
     /// Without a command, each line of standard input is a command.
     #[arg(value_name = "COMMAND", allow_negative_numbers = true)]
@@ -110,15 +125,18 @@ impl Serve {
         }
         let addresses = self.peers.addresses(self.id)?;
         key_value::start::check_size(&addresses).map_err(Refusal)?;
-        let mut builder = fs::DirBuilder::new();
-        #[cfg(unix)]
-        std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-        builder.recursive(true).create(&self.dir).with_context(|| format!("cannot create {}", self.dir.display()))?;
+        create_private_folder(&self.dir).with_context(|| format!("cannot create {}", self.dir.display()))?;
         let Some(id) = self.id else { return cluster::run(addresses, &self) };
-        let folder = folder_of(id, &self.dir);
-        let key = NodeOptions::usual_key(&folder);
-        let Self { existing, timeout, machine_id, .. } = self;
-        let options = NodeOptions { id, addresses, folder, key, existing, timeout, machine_id };
+        let options = NodeOptions {
+            id,
+            addresses,
+            folder: folder_of(id, &self.dir),
+            key: self.dir.join(KEY),
+            without_commissioning: self.without_commissioning,
+            serves_other_hosts: self.unencrypted_remote_clients,
+            timeout: self.timeout,
+            machine_id: self.machine_id,
+        };
         match key_value::node::run(options).downcast::<Refusal>() {
             Ok(refusal) => Err((*refusal).into()),
             Err(error) => completed(Err(error)),
@@ -134,9 +152,24 @@ impl ClientCommand {
         completed(key_value::client::run(ClientOptions {
             addresses,
             first: self.at.get().into(),
-            session: None,
+            token: self.token(),
             command,
         }))
+    }
+
+    fn token(&self) -> Result<Token, String> {
+        if let Some(token) = env::var_os("QUORING_TOKEN").filter(|token| !token.is_empty()) {
+            return token.to_string_lossy().parse().map_err(|reason| format!("QUORING_TOKEN is wrong: {reason}"));
+        }
+        let usual = Path::new(if Path::new("quoring-data").exists() { "quoring-data" } else { "/var/lib/quoring" });
+        let dir = self.dir.as_deref().unwrap_or(usual);
+        token_in(dir).map_err(|_| {
+            format!(
+                "cannot read a key from {}: run the client as the node's user and with its --dir, or set \
+                 QUORING_TOKEN to the result of `quoring control ID token`",
+                dir.join(KEY).display()
+            )
+        })
     }
 }
 
@@ -164,6 +197,10 @@ impl Peers {
 pub(super) fn code_of_refusal() -> ExitCode {
     const EX_CONFIG: u8 = 78;
     ExitCode::from(if env::args_os().any(|word| word == "--sysexits") { EX_CONFIG } else { 2 })
+}
+
+fn token_in(dir: &Path) -> Result<Token, String> {
+    ClusterKey::read(&dir.join(KEY)).map(|key| Token::of(&key.secret))
 }
 
 fn folder_of(node: NodeId, dir: &Path) -> PathBuf {

@@ -45,6 +45,9 @@ pub(crate) struct Watch {
     /// another one.
     #[arg(long, value_name = "TIME", value_parser = timeout)]
     timeout: Option<Duration>,
+    /// The time stamps of a CSV file count milliseconds, not microseconds.
+    #[arg(long)]
+    milliseconds: bool,
     /// Print one line for each frame, too.
     #[arg(long)]
     frames: bool,
@@ -142,6 +145,7 @@ impl Watch {
             buses: [0, 1].map(bus),
             health_id: self.health_id.map(|id| id.number),
             timeout: self.timeout.map(|timeout| timeout.0),
+            csv_unit: if self.milliseconds { 1000 } else { 1 },
             shows_frames: self.frames,
             draws: self.timeline.is_some(),
         }

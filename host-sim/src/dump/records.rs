@@ -7,20 +7,10 @@
 
 use std::fmt::Write;
 
-use anyhow::{Context, Result, anyhow, bail, ensure};
+use anyhow::{Context, Result, bail, ensure};
+use ihex::Record;
 
-use super::{Dump, DumpFormat, SAMPLE, decode_text};
-
-/// Whether the beginning of a file consists mostly of lines with this mark and hexadecimal digits.
-pub(crate) fn has_records(file: &[u8], mark: char) -> bool {
-    let text = decode_text(&file[..file.len().min(SAMPLE)]);
-    let is_record = |line: &&str| {
-        let digits = line.strip_prefix([mark, mark.to_ascii_lowercase()]).unwrap_or_default();
-        digits.len() >= 9 && digits.bytes().all(|byte| byte.is_ascii_hexdigit())
-    };
-    let lines = || lines(&text).map(|(_, line)| line);
-    2 * lines().filter(is_record).map(str::len).sum::<usize>() > lines().map(str::len).sum()
-}
+use super::{Dump, DumpFormat};
 
 /// Returns the lines with their numbers, except for empty ones and comments.
 fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
@@ -43,7 +33,9 @@ fn read_records(text: &str, format: DumpFormat, mut read: impl FnMut(&str, &mut 
                 dump.defect = Some(format!("the {name} file is cut off or damaged in its last line, {number}"));
             }
             Err(error) => {
-                bail!("line {number} of the {name} file is damaged: {error}; copy the file or read the memory again")
+                bail!(
+                    "line {number} of the {name} file is damaged: {error}; copy it again, or check its format and encoding"
+                )
             }
         }
     }
@@ -51,31 +43,10 @@ fn read_records(text: &str, format: DumpFormat, mut read: impl FnMut(&str, &mut 
     Ok(dump)
 }
 
-fn from_hex(digits: &[u8]) -> Result<Vec<u8>> {
-    let digit = |byte: u8| char::from(byte).to_digit(16).map(|digit| digit as u8);
-    let (pairs, rest) = digits.as_chunks();
-    let bytes: Option<Vec<u8>> = pairs.iter().map(|&[high, low]| Some(digit(high)? << 4 | digit(low)?)).collect();
-    bytes.filter(|_| rest.is_empty()).ok_or_else(|| anyhow!("it does not consist of pairs of hexadecimal digits"))
-}
-
 /// Returns the sum of the bytes, modulo 256.
 fn sum(bytes: &[u8]) -> u8 {
     bytes.iter().fold(0, |sum, byte| sum.wrapping_add(*byte))
 }
-
-/// Adds a line with these bytes and their checksum.
-fn write_record(text: &mut String, mark: &str, bytes: &[u8], checksum: u8) {
-    text.push_str(mark);
-    bytes.iter().chain(&[checksum]).for_each(|byte| _ = write!(text, "{byte:02X}"));
-    text.push('\n');
-}
-
-const DATA: u8 = 0;
-const END: u8 = 1;
-const SEGMENT_ADDRESS: u8 = 2;
-const SEGMENT_ENTRY: u8 = 3;
-const LINEAR_ADDRESS: u8 = 4;
-const LINEAR_ENTRY: u8 = 5;
 
 /// The number of addresses that offsets can reach.
 const REACH: usize = 1 << 16;
@@ -85,50 +56,41 @@ pub(crate) fn read_intel_hex(text: &str) -> Result<Dump> {
     // After a segment address, offsets wrap around within a record.
     let (mut base, mut wraps) = (0, false);
     read_records(text, DumpFormat::IntelHex, |line, dump| {
-        let bytes = from_hex(line.strip_prefix(':').context("it does not begin with ':'")?.as_bytes())?;
-        let [length, high, low, kind, ref data @ .., _] = bytes[..] else { bail!("it is too short") };
-        ensure!(data.len() == usize::from(length), "it has {} bytes of data instead of {length}", data.len());
-        ensure!(sum(&bytes) == 0, "its checksum is wrong");
-        match (kind, data) {
-            (DATA, _) => {
-                let offset = u16::from_be_bytes([high, low]);
-                let space = if wraps { REACH - usize::from(offset) } else { REACH };
-                let (first, wrapped) = data.split_at(data.len().min(space));
-                dump.add(base + u64::from(offset), first)?;
+        let record = Record::from_record_string(line)?;
+        match &record {
+            Record::Data { offset, value } => {
+                let space = if wraps { REACH - usize::from(*offset) } else { REACH };
+                let (first, wrapped) = value.split_at(value.len().min(space));
+                dump.add(base + u64::from(*offset), first)?;
                 dump.add(base, wrapped)?;
             }
-            (END, _) => (base, wraps) = (0, false),
-            (SEGMENT_ADDRESS, &[high, low]) => (base, wraps) = (u64::from(u16::from_be_bytes([high, low])) << 4, true),
-            (LINEAR_ADDRESS, &[high, low]) => (base, wraps) = (u64::from(u16::from_be_bytes([high, low])) << 16, false),
-            (SEGMENT_ENTRY | LINEAR_ENTRY, _) => {}
-            _ => bail!("a record of type {kind} with {length} bytes is unknown"),
+            Record::EndOfFile => (base, wraps) = (0, false),
+            Record::ExtendedSegmentAddress(segment) => (base, wraps) = (u64::from(*segment) << 4, true),
+            Record::ExtendedLinearAddress(high) => (base, wraps) = (u64::from(*high) << 16, false),
+            Record::StartSegmentAddress { .. } | Record::StartLinearAddress(_) => {}
         }
-        Ok(kind == END)
+        Ok(record == Record::EndOfFile)
     })
 }
 
 /// Returns a file with these bytes at their addresses.
 pub(crate) fn write_intel_hex(parts: &[(u32, &[u8])]) -> String {
-    let mut text = String::new();
-    let mut record = |offset: u16, kind: u8, data: &[u8]| {
-        let bytes = [&[data.len() as u8][..], &offset.to_be_bytes(), &[kind], data].concat();
-        write_record(&mut text, ":", &bytes, sum(&bytes).wrapping_neg());
-    };
+    let mut records = Vec::new();
     let mut base = None;
     for &(mut address, mut bytes) in parts {
         while !bytes.is_empty() {
             let high = (address >> 16) as u16;
             if base.replace(high) != Some(high) {
-                record(0, LINEAR_ADDRESS, &high.to_be_bytes());
+                records.push(Record::ExtendedLinearAddress(high));
             }
             // Aligned records never cross a multiple of 64 KiB.
             let (data, rest) = bytes.split_at(bytes.len().min(16 - address as usize % 16));
-            record(address as u16, DATA, data);
+            records.push(Record::Data { offset: address as u16, value: data.into() });
             (address, bytes) = (address.wrapping_add(data.len() as u32), rest);
         }
     }
-    record(0, END, &[]);
-    text
+    records.push(Record::EndOfFile);
+    ihex::create_object_file_representation(&records).expect("short records, and one end")
 }
 
 /// Reads a file, or several that were joined.
@@ -136,7 +98,7 @@ pub(crate) fn read_srec(text: &str) -> Result<Dump> {
     let mut records = 0;
     read_records(text, DumpFormat::Srec, |line, dump| {
         let [b'S' | b's', kind, digits @ ..] = line.as_bytes() else { bail!("it does not begin with 'S'") };
-        let bytes = from_hex(digits)?;
+        let bytes = hex::decode(digits).context("it does not consist of pairs of hexadecimal digits")?;
         let [length, ref fields @ .., _] = bytes[..] else { bail!("it is too short") };
         ensure!(bytes.len() - 1 == usize::from(length), "it has {} bytes instead of {length}", bytes.len() - 1);
         ensure!(sum(&bytes) == 0xFF, "its checksum is wrong");
@@ -168,7 +130,7 @@ pub(crate) fn write_srec(parts: &[(u32, &[u8])]) -> String {
     let mut text = String::new();
     let mut record = |mark: &str, address: &[u8], data: &[u8]| {
         let bytes = [&[(address.len() + data.len() + 1) as u8], address, data].concat();
-        write_record(&mut text, mark, &bytes, !sum(&bytes));
+        _ = writeln!(text, "{mark}{}{:02X}", hex::encode_upper(&bytes), !sum(&bytes));
     };
     record("S0", &[0; 2], b"log");
     for (address, bytes) in parts {

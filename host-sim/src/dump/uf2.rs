@@ -16,7 +16,7 @@ use quoring::store::paged::PageHeader;
 
 use super::{Dump, DumpFormat};
 
-const START: &[u8] = b"UF2\n\x57\x51\x5D\x9E";
+pub(crate) const UF2_START: &[u8] = b"UF2\n\x57\x51\x5D\x9E";
 const END: &[u8] = b"\x30\x6F\xB1\x0A";
 const BLOCK: usize = 512;
 const HEADER: usize = 32;
@@ -35,16 +35,6 @@ struct Family {
     announced: u32,
 }
 
-/// Whether a file has blocks near both ends, or blocks and no log between them. A raw dump may
-/// contain blocks beside its log.
-pub(crate) fn is_uf2(file: &[u8]) -> bool {
-    let near = file.len().min(3 * BLOCK);
-    let has_both_ends =
-        [&file[..near], &file[file.len() - near..]].iter().all(|end| memmem::find(end, START).is_some());
-    let mut foreign = file.chunks(BLOCK).filter(|block| !block.starts_with(START));
-    has_both_ends || file.chunks(BLOCK).any(|block| block.starts_with(START)) && !foreign.any(has_page_header)
-}
-
 /// Reads a file, or several that were joined. Of several families, it selects those with a log, or
 /// else the largest one.
 pub(crate) fn read_uf2(file: &[u8]) -> Result<Dump> {
@@ -57,7 +47,7 @@ pub(crate) fn read_uf2(file: &[u8]) -> Result<Dump> {
     }
     if found < announced {
         dump.defect = Some(format!("the UF2 file has only {found} of its {announced} blocks"));
-    } else if rest.starts_with(START) {
+    } else if rest.starts_with(UF2_START) {
         dump.defect = Some("the UF2 file is cut off within a block".into());
     }
     Ok(dump)
@@ -67,12 +57,13 @@ pub(crate) fn read_uf2(file: &[u8]) -> Result<Dump> {
 fn read_families(blocks: &[[u8; BLOCK]]) -> Result<Vec<Family>> {
     let mut families = BTreeMap::new();
     for (position, block) in blocks.iter().enumerate() {
-        if [START, END].iter().all(|magic| memmem::find(block, magic).is_none()) {
+        if [UF2_START, END].iter().all(|magic| memmem::find(block, magic).is_none()) {
             continue;
         }
         let (numbers, _) = block.as_chunks();
         let [flags, address, size, count, id] = [2, 3, 4, 6, 7].map(|field| u32::from_le_bytes(numbers[field]));
-        let is_valid = block.starts_with(START) && block.ends_with(END) && size as usize <= BLOCK - HEADER - END.len();
+        let is_valid =
+            block.starts_with(UF2_START) && block.ends_with(END) && size as usize <= BLOCK - HEADER - END.len();
         let advice = "copy the file or read the memory again";
         ensure!(is_valid, "the block at byte {} of the UF2 file is damaged; {advice}", position * BLOCK);
         let id = (flags & HAS_FAMILY != 0).then_some(id);
@@ -106,7 +97,7 @@ pub(crate) fn write_uf2(parts: &[(u32, &[u8])], family: Option<u32>) -> Vec<u8> 
         for (offset, data) in (0..).step_by(UF2_PAYLOAD).zip(bytes.chunks(UF2_PAYLOAD)) {
             let number = file.len() / BLOCK;
             let fields = [flags, address + offset, UF2_PAYLOAD as u32, number as u32, count, family.unwrap_or(0)];
-            file.extend([START, fields.map(u32::to_le_bytes).as_flattened(), data].concat());
+            file.extend([UF2_START, fields.map(u32::to_le_bytes).as_flattened(), data].concat());
             file.resize((number + 1) * BLOCK - END.len(), 0);
             file.extend(END);
         }

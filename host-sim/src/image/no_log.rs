@@ -7,7 +7,7 @@ use quoring::store::paged::Owner;
 use quoring_core::{NodeId, WitnessVote, recording};
 
 use super::{Contents, Headers, StartOutcome, VERSION};
-use crate::dump::{Dump, DumpFormat, describe_file};
+use crate::dump::{Dump, DumpFormat, FORMATS};
 
 /// The record of a witness.
 #[derive(Clone, Copy)]
@@ -42,8 +42,6 @@ pub(crate) fn contents_without_pages(dump: &Dump, headers: &Headers, start: i64)
         StartOutcome::BeginsEmpty(format!("all bytes are {first:#04x}; {advice}"))
     } else if has_only_a_mark(bytes, first) {
         StartOutcome::BeginsEmpty(format!("all bytes are {first:#04x}, except for the mark of a started node"))
-    } else if let Some(kind) = describe_file(bytes).filter(|_| format == DumpFormat::Raw) {
-        StartOutcome::NoLog(kind)
     } else if let Some(vote) = witness_vote(bytes) {
         let reason = format!("it looks like {vote}; a witness keeps no log, so take that of another node");
         return Contents { witness: Some(vote), ..Contents::without_log(StartOutcome::NoLog(reason)) };
@@ -60,14 +58,14 @@ pub(crate) fn other_version(what: &str, version: u16) -> StartOutcome {
     StartOutcome::Unreadable(format!("{what} has format version {version}, which {release}"))
 }
 
-/// Describes a dump that is not erased, and is neither a log, a vote nor a known kind of file.
+/// Describes a dump that is not erased, and is neither a log nor a vote.
 fn describe_data(dump: &Dump) -> String {
     if dump.find(&recording::MAGIC).next().is_some() && dump.format != DumpFormat::Elf {
         return "it has the mark of a recording; a dump of the RAM is read by `quoring replay --recording`".into();
     }
     let (Range { start, end }, name) = (dump.span(), dump.format.name());
     let place = match dump.format {
-        DumpFormat::Raw => ", and the image is not erased".into(),
+        DumpFormat::Raw => format!(", and the image is not erased; {FORMATS}"),
         _ => format!(" in this {name} file with data from address {start:#x} to {end:#x}"),
     };
     format!("no page of a log was found{place}; check that the dump includes the partition of the log")

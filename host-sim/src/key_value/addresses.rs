@@ -3,7 +3,7 @@
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 
-use super::text::MARK;
+use super::input::MARK;
 
 /// The address of a node.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -18,7 +18,7 @@ pub(super) async fn apply(
     mut committed: Committed<'static, Host>,
 ) -> Result<Infallible, Box<dyn Error>> {
     loop {
-        match committed.next().await? {
+        match committed.next_comparing(|digest| digest.add(&map().snapshot())).await? {
             Step::Apply(entry) => {
                 // The command was checked before it was proposed. An error here means that another
                 // version of this program proposed it.

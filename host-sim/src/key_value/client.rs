@@ -1,17 +1,17 @@
 //! A client that retries each command on one node after another, until it gets a response.
 
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::io::{self, Write};
-use std::mem;
 
 use quoring::client::Lost;
 
 use super::addresses::{Address, check_zone};
 use super::command::MapCommand;
 use super::connection::Connection;
-use super::input;
+use super::input::{self, CommandLine};
 use super::options::ClientOptions;
-use super::text::TextLine;
+use super::token::Token;
 use super::waiting::Waiting;
 
 /// The end of the status of a node that is silent. No value has a space.
@@ -20,12 +20,12 @@ const NO_REPLY: &str = ": no reply";
 /// Runs the command, or all lines of standard input, and prints the responses. Continues after a
 /// refused command, but fails at the end.
 pub(crate) fn run(options: ClientOptions) -> Result<(), Box<dyn Error>> {
-    let ClientOptions { addresses, first, session, command } = options;
+    let ClientOptions { addresses, first, token, command } = options;
     addresses.iter().filter_map(Address::fixed).try_for_each(check_zone)?;
     if !addresses.iter().any(|address| address.resolve().is_ok()) {
         addresses[0].resolve().map_err(|reason| format!("{reason}; correct --peers, or use IP addresses"))?;
     }
-    let mut client = StoreClient::new(addresses, first, session);
+    let mut client = StoreClient::new(addresses, first, token);
     let mut refused = 0;
     let mut execute = |command: Result<String, String>, place: &str| -> Result<(), Box<dyn Error>> {
         let outcome = match command {
@@ -50,7 +50,7 @@ pub(crate) fn run(options: ClientOptions) -> Result<(), Box<dyn Error>> {
         execute(Ok(command), "")?;
     } else {
         for line in input::commands() {
-            let TextLine { number, text } = line?;
+            let CommandLine { number, text } = line?;
             execute(text, &format!(" (line {number})"))
                 .map_err(|why| format!("{why}\nlater lines were not executed"))?;
         }
@@ -67,12 +67,8 @@ fn is_silence(response: &str) -> bool {
 /// A client with a session.
 pub(crate) struct StoreClient {
     cluster: Cluster,
-    /// The id of the session and the number of its next command. Store both to resume the session.
+    /// The id of the session and the number of its next command.
     session: Option<(String, u32)>,
-    /// Whether this client has opened the session.
-    owns_session: bool,
-    /// Whether another client may have sent the next command of the session.
-    resumes: bool,
 }
 
 /// The cluster, with a connection to one node at a time.
@@ -81,6 +77,8 @@ struct Cluster {
     /// The index of the current node.
     node: usize,
     connection: Option<Connection>,
+    /// The token, or why there is none.
+    token: Result<Token, String>,
 }
 
 /// The response to a command, or the reason why it was refused.
@@ -95,9 +93,8 @@ struct LostReply {
 
 impl StoreClient {
     /// Returns a client that connects to the node at index `first` first.
-    pub(crate) const fn new(addresses: Vec<Address>, first: usize, session: Option<(String, u32)>) -> Self {
-        let cluster = Cluster { addresses, node: first, connection: None };
-        Self { cluster, resumes: session.is_some(), session, owns_session: false }
+    pub(crate) const fn new(addresses: Vec<Address>, first: usize, token: Result<Token, String>) -> Self {
+        Self { cluster: Cluster { addresses, node: first, connection: None, token }, session: None }
     }
 
     /// Executes a command. Waits until a node responds. An error means that the outcome is unknown.
@@ -115,8 +112,8 @@ impl StoreClient {
     /// Tells the cluster that the session of this client may be replaced. It is only a hint, so a
     /// failure does not matter.
     pub(crate) fn close(mut self) {
-        if let Some((session, _)) = self.session.filter(|_| self.owns_session) {
-            let _ = self.cluster.connect().and_then(|connection| connection.send(&format!("close {session}")));
+        if let (Some((session, _)), &Ok(token)) = (self.session, &self.cluster.token) {
+            let _ = self.cluster.connect(token).and_then(|connection| connection.send(&format!("close {session}")));
         }
     }
 
@@ -125,7 +122,7 @@ impl StoreClient {
         if let Err(reason) = MapCommand::parse(command) {
             return Ok(Err(reason)); // Before a session is opened for it.
         }
-        let (mut waiting, resumes) = (Waiting::new(), mem::take(&mut self.resumes));
+        let mut waiting = Waiting::new();
         loop {
             let (session, number) = match self.session.take() {
                 Some(session) => session,
@@ -133,7 +130,6 @@ impl StoreClient {
                     let opened = self.cluster.request("open", &mut waiting).unwrap_or_else(|lost| Err(lost.reason));
                     let Ok(id) = opened else { return Ok(opened) };
                     say!("session {id}");
-                    self.owns_session = true;
                     (id, 1)
                 }
             };
@@ -147,7 +143,7 @@ impl StoreClient {
                 Err(lost) => lost,
             };
             // Only an attempt that meets an expired session is known to have had no effect.
-            if was_repeated || resumes || reason != Lost::SessionExpired.to_string() {
+            if was_repeated || reason != Lost::SessionExpired.to_string() {
                 let key = command.split(' ').nth(1).unwrap_or_default();
                 return Err(format!(
                     "{reason}\nthe outcome of `{command}` is unknown: see with `get {key}` whether it took effect, \
@@ -162,10 +158,14 @@ impl StoreClient {
 impl Cluster {
     /// Sends a line to one node after the other until it is executed or refused.
     fn request(&mut self, line: &str, waiting: &mut Waiting) -> Result<CommandOutcome, LostReply> {
-        let mut sent = 0_u64;
+        let token = match &self.token {
+            Ok(token) => *token,
+            Err(reason) => return Ok(Err(reason.clone())),
+        };
+        let (mut sent, mut denials) = (0_u64, BTreeSet::new());
         loop {
             let node = self.node;
-            let connection = self.connect().inspect(|_| sent += 1);
+            let connection = self.connect(token).inspect(|_| sent += 1);
             let reply = connection.and_then(|connection| connection.ask(line, || waiting.report(node)));
             let address = &self.addresses[node];
             match reply.as_ref().map(|reply| reply.split_once(' ')) {
@@ -174,7 +174,14 @@ impl Cluster {
                 Ok(Some(("lost", reason))) => return Err(LostReply { reason: reason.into(), was_repeated: sent > 1 }),
                 Ok(Some(("retry", reason))) => waiting.note_retry(node, reason),
                 Ok(_) => waiting.note_retry(node, &format!("the program at {address} is not a node: check --peers")),
-                Err(error) => waiting.note_failure(node, address, error),
+                Err(error) => {
+                    // A node that does not serve this client is skipped, unless all are like that.
+                    denials.extend((error.kind() == io::ErrorKind::PermissionDenied).then_some(node));
+                    if sent == 0 && denials.len() == self.addresses.len() {
+                        return Ok(Err(error.to_string()));
+                    }
+                    waiting.note_failure(node, address, error);
+                }
             }
             waiting.report(node);
             self.switch_to(node + 1);
@@ -183,15 +190,12 @@ impl Cluster {
     }
 
     /// Returns the status of all nodes, one per line.
-    fn status(&mut self) -> String {
-        let (nodes, current) = (0..self.addresses.len(), self.node);
-        let lines = nodes.map(|node| {
-            self.switch_to(node);
-            let reply = self.connect().and_then(|connection| connection.ask("status", || ()));
+    fn status(&self) -> String {
+        let lines = self.addresses.iter().enumerate().map(|(node, address)| {
+            let reply = Connection::open(address).and_then(|mut connection| connection.ask("status", || ()));
             reply.unwrap_or_default().strip_prefix("ok ").map_or(format!("node {node}{NO_REPLY}"), String::from)
         });
         let status = lines.collect::<Vec<_>>().join("\n");
-        self.switch_to(current);
         if status.matches(": leader,").count() > 1 {
             say!(
                 "warning: several nodes lead. If this lasts, they are separate clusters: after `quoring recover`, \
@@ -207,8 +211,9 @@ impl Cluster {
 
     /// Returns the connection to the current node. One that has ended is replaced: a command that
     /// is sent into it would count as one that may have arrived.
-    fn connect(&mut self) -> io::Result<&mut Connection> {
+    fn connect(&mut self, token: Token) -> io::Result<&mut Connection> {
         let open = self.connection.take().filter(Connection::is_open);
-        Ok(self.connection.insert(open.map_or_else(|| Connection::open(&self.addresses[self.node]), Ok)?))
+        let reopen = || Connection::open(&self.addresses[self.node])?.authenticate(token);
+        Ok(self.connection.insert(open.map_or_else(reopen, Ok)?))
     }
 }

@@ -5,6 +5,7 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use super::addresses::Address;
+use super::token::{Token, is_local};
 
 /// The times after which a node counts as dead: without a connection, and without a reply.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -29,6 +30,22 @@ impl Connection {
         stream.set_read_timeout(Some(TICK))?;
         stream.set_nodelay(true)?;
         Ok(Self(BufReader::new(stream)))
+    }
+
+    /// Presents the token. A refusal has the kind `PermissionDenied`, and the node's reason.
+    pub(crate) fn authenticate(mut self, token: Token) -> io::Result<Self> {
+        let stream = self.0.get_ref();
+        // The token must not cross the network in vain.
+        let asks_first = !is_local(stream.local_addr()?.ip(), stream.peer_addr()?.ip());
+        for line in asks_first.then(|| "auth".into()).into_iter().chain([format!("auth {token}")]) {
+            match self.ask(&line, || ())?.strip_prefix("refused ") {
+                // Before version 3, a node serves everyone.
+                Some(reason) if reason.starts_with("unknown command") => break,
+                Some(reason) => return Err(io::Error::new(ErrorKind::PermissionDenied, reason)),
+                None => {}
+            }
+        }
+        Ok(self)
     }
 
     /// Returns `false` if the node is known to have closed the connection.

@@ -49,7 +49,7 @@ pub(crate) fn ask(folder: &Path, command: &str) -> Result<(), Box<dyn Error>> {
     let connect = || with_path(folder, |path| UnixStream::connect(path));
     let (verb, began) = (command.split_whitespace().next(), Instant::now());
     // The node may have been started just now.
-    while verb == Some("ready") && began.elapsed() < START_TIME && connect().is_err() {
+    while matches!(verb, Some("ready" | "commission" | "token")) && began.elapsed() < START_TIME && connect().is_err() {
         thread::sleep(Duration::from_millis(10));
     }
     let mut stream = connect().map_err(|error| {

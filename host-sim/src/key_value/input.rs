@@ -1,13 +1,14 @@
 //! The commands on standard input.
 
-use std::io::{self, BufReader, IsTerminal, Read};
-use std::thread;
+use std::io::{self, BufRead, BufReader, IsTerminal, Read};
 use std::time::Duration;
+use std::{iter, thread};
 
-use super::text::{MARK, TextLine, TextLines};
+/// The byte order mark, with which Windows begins a file.
+pub(super) const MARK: char = '\u{feff}';
 
 /// Size in bytes of the longest line.
-const LINE_LIMIT: usize = 8192;
+const LINE_LIMIT: u64 = 8192;
 
 /// Standard input. A node in the background cannot read its terminal, so it waits until it can.
 struct PatientInput;
@@ -23,25 +24,36 @@ impl Read for PatientInput {
     }
 }
 
-/// Returns the commands, each with the number of its line. Blank lines are left out. Stop at the
-/// first error: the input is unreadable.
-pub(crate) fn commands() -> impl Iterator<Item = Result<TextLine, String>> {
-    TextLines::new(BufReader::new(PatientInput), LINE_LIMIT).flat_map(|line| match line {
-        Ok(TextLine { number, text }) => match text.and_then(|text| split_at_marks(&text)) {
-            Ok(commands) => commands.into_iter().map(|command| Ok(TextLine { number, text: Ok(command) })).collect(),
-            Err(reason) => vec![Ok(TextLine { number, text: Err(reason) })],
-        },
-        Err(error) => vec![Err(format!("cannot read standard input: {error}"))],
-    })
+/// A line that is not blank.
+pub(crate) struct CommandLine {
+    /// Its number, from 1.
+    pub(crate) number: usize,
+    /// Its command, or the reason why it is refused.
+    pub(crate) text: Result<String, String>,
 }
 
-/// Returns the commands of a line. It has several if a file without a final line break was joined
-/// with one that begins with a byte order mark.
-fn split_at_marks(line: &str) -> Result<Vec<String>, String> {
-    let parts: Vec<_> = line.split(MARK).map(str::trim).filter(|part| !part.is_empty()).collect();
-    // A single word could as well be the rest of a value, which must not be cut.
-    if parts.iter().skip(1).any(|part| !part.contains(char::is_whitespace)) {
-        return Err("the line has a byte order mark (U+FEFF) inside: remove it, or begin a new line there".into());
+/// Returns the commands. Stop at the first error: the input is unreadable.
+pub(crate) fn commands() -> impl Iterator<Item = Result<CommandLine, String>> {
+    let mut input = BufReader::new(PatientInput);
+    let lines = iter::from_fn(move || {
+        let mut line = Vec::new();
+        let read = input.by_ref().take(LINE_LIMIT + 1).read_until(b'\n', &mut line);
+        read.map(|len| (len > 0).then_some(line)).transpose()
+    });
+    let commands = (1..).zip(lines).map(|(number, line)| match line {
+        Ok(line) if line.len() as u64 > LINE_LIMIT => Err(format!("line {number} is longer than {LINE_LIMIT} bytes")),
+        Ok(line) => Ok(CommandLine { number, text: command(&line) }),
+        Err(error) => Err(format!("cannot read standard input: {error}")),
+    });
+    commands.filter(|line| !matches!(line, Ok(CommandLine { text: Ok(text), .. }) if text.is_empty()))
+}
+
+fn command(line: &[u8]) -> Result<String, String> {
+    let text = str::from_utf8(line).ok().filter(|text| !text.contains('\0'));
+    let text = text.ok_or("the line is not valid UTF-8: save the text as UTF-8")?.trim_start_matches(MARK).trim();
+    // Two commands could otherwise pass for one.
+    if text.contains(['\r', MARK]) {
+        return Err("the line has a CR or a byte order mark inside: end each line with LF or CR LF".into());
     }
-    Ok(parts.into_iter().map(String::from).collect())
+    Ok(text.into())
 }

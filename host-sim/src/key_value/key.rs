@@ -10,9 +10,10 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
+use base64::alphabet::STANDARD;
+use base64::engine::Engine;
+use base64::engine::general_purpose::{GeneralPurpose, NO_PAD};
 use quoring::ClusterId;
-
-use super::text::{MARK, TextLines};
 
 /// Size in bytes of the largest key file.
 const FILE_LIMIT: usize = 1024;
@@ -78,7 +79,7 @@ impl ClusterKey {
              `keys`, and go on only if that succeeds. The user of the node must be able to read each copy.\n\
              1. Copy {new} to all machines, beside the key.\n\
              2. Copy {path} to {old} unless that exists, then rename {new} to {path}.\n\
-             3. Delete {old}."
+             3. Give clients the new result of the command `token`. Then delete {old}."
         ))
     }
 }
@@ -108,35 +109,21 @@ fn read_file(path: &Path) -> Result<KeyBytes, String> {
 
 /// Returns the key in the content of a file. An editor may have added a line break.
 fn decode(content: &[u8]) -> Option<KeyBytes> {
-    const BASE64: &str = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    // The last digit of base64 has two unused bits.
+    const BASE64: GeneralPurpose = GeneralPurpose::new(&STANDARD, NO_PAD.with_decode_allow_trailing_bits(true));
     let bytes = match content.split_at_checked(32)? {
         (bytes, rest) if rest.trim_ascii().is_empty() => bytes.to_vec(),
         _ => {
-            let lines = TextLines::new(content, FILE_LIMIT).map(|line| line.ok()?.text.ok());
-            let mut text: String = lines.collect::<Option<_>>()?;
-            text.retain(|c| !c.is_whitespace() && ![MARK, ':', '='].contains(&c));
+            let mut text = crate::dump::decode_text(content);
+            text.retain(|c| !c.is_whitespace() && !['\u{feff}', '\0', ':', '='].contains(&c));
             match text.len() {
-                43 => join_digits(&text.replace('-', "+").replace('_', "/"), BASE64)?,
-                _ => join_digits(text.to_lowercase().trim_start_matches("0x"), "0123456789abcdef")?,
+                43 => BASE64.decode(text.replace('-', "+").replace('_', "/")).ok()?,
+                _ => hex::decode(text.to_lowercase().trim_start_matches("0x")).ok()?,
             }
         }
     };
     let (&[secret, name], []) = bytes.as_chunks() else { return None };
     Some([secret, name])
-}
-
-/// Returns the bytes that a text of these digits stands for; `None` if it has other characters, or
-/// a digit too many.
-fn join_digits(text: &str, digits: &str) -> Option<Vec<u8>> {
-    let (width, mut bytes, mut bits, mut count) = (digits.len().ilog2(), Vec::new(), 0, 0);
-    for digit in text.chars() {
-        (bits, count) = (bits << width | digits.find(digit)?, count + width);
-        if count >= 8 {
-            count -= 8;
-            bytes.push((bits >> count) as u8);
-        }
-    }
-    (count < width).then_some(bytes)
 }
 
 fn random() -> Result<[u8; 16], String> {

@@ -1,7 +1,7 @@
 //! Client connections. Their number is limited, but a new client is always accepted: the connection
-//! that has been idle longest is closed.
+//! that has been idle longest is closed, and one with a token only if all have one.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::rc::Rc;
@@ -12,7 +12,7 @@ use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use embassy_sync::signal::Signal;
 use quoring::event_loop::{EventLoop, TcpListener};
 
-use super::service::Service;
+use super::service::{Peer, Service};
 
 /// The largest number of connections.
 const MOST: usize = 10_000;
@@ -25,7 +25,7 @@ const QUIET: Duration = Duration::from_secs(60);
 
 /// What the listener shares with the task of a connection.
 struct OpenConnection {
-    last_request: Cell<Instant>,
+    peer: Peer,
     must_close: Signal<NoopRawMutex, ()>,
     is_closed: Signal<NoopRawMutex, ()>,
 }
@@ -43,8 +43,8 @@ pub(super) async fn accept(event_loop: &EventLoop, mut clients: TcpListener, ser
     };
     let mut number = 0;
     loop {
-        let client = match clients.accept().await {
-            Ok((client, _)) => client,
+        let (client, address) = match clients.accept().await {
+            Ok(accepted) => accepted,
             Err(error) => {
                 warn(format!("cannot accept connections: {error}"));
                 service.sleep(PAUSE).await;
@@ -53,20 +53,20 @@ pub(super) async fn accept(event_loop: &EventLoop, mut clients: TcpListener, ser
         };
         if open.borrow().len() >= limit {
             warn(format!("the node has {limit} connections, and closes silent ones; check its limit of open files"));
-            let most_silent = open.borrow().values().min_by_key(|other| other.last_request.get()).cloned();
+            let most_silent = open.borrow().values().min_by_key(|other| other.peer.rank()).cloned();
             if let Some(other) = most_silent {
                 other.must_close.signal(());
                 other.is_closed.wait().await;
             }
         }
-        let last_request = Cell::new(Instant::now());
-        let connection = Rc::new(OpenConnection { last_request, must_close: Signal::new(), is_closed: Signal::new() });
+        let peer = Peer::new(address.ip());
+        let connection = Rc::new(OpenConnection { peer, must_close: Signal::new(), is_closed: Signal::new() });
         number += 1;
         open.borrow_mut().insert(number, Rc::clone(&connection));
         let open = Rc::clone(&open);
         let service = service.clone();
         event_loop.spawn(async move {
-            select(connection.must_close.wait(), service.serve(client, &connection.last_request)).await;
+            select(connection.must_close.wait(), service.serve(client, &connection.peer)).await;
             open.borrow_mut().remove(&number);
             connection.is_closed.signal(());
         });

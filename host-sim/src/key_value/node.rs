@@ -5,13 +5,9 @@ use std::error::Error;
 use std::thread;
 
 use embassy_futures::select::{Either3, select3};
-use embassy_sync::blocking_mutex::raw::CriticalSectionRawMutex;
-use futures_lite::future::block_on;
-use quoring::clock::OnBoard;
 use quoring::event_loop::{EventLoop, LoopClock};
-use quoring::store::file::FileLog;
-use quoring::transport::sealed::{Sealed, SipMac};
-use quoring::{Config, NodeSet, Platform, Resources};
+use quoring::host::{self, HostParts};
+use quoring::{Config, NodeSet};
 
 use super::applier::apply;
 use super::key::ClusterKey;
@@ -22,22 +18,11 @@ use super::operator::Console;
 use super::options::NodeOptions;
 use super::service::Service;
 use super::start::{check_tcp, explain_start, open_key, open_log, open_tcp, open_udp, own_address};
+use super::token::Token;
 use super::{control, listener, messages, refusals, status, stop};
 
-/// The platform of a node: a host with a file system and UDP.
-pub(crate) struct Host;
-
-impl Platform for Host {
-    type Mutex = CriticalSectionRawMutex; // because the operator's threads use the node too
-    type Store = FileLog<FRAME>;
-    type Transport = Sealed<CriticalSectionRawMutex, UdpLink, LoopClock, PEERS>;
-    type Clock = OnBoard<LoopClock>;
-}
-
-/// The largest number of clients that wait on one node, and of sessions in the cluster. A new
-/// session replaces the least recently used one.
-pub(crate) const CLIENTS: usize = 64;
-const SESSIONS: usize = 64;
+/// The platform of a node.
+pub(crate) type Host = host::Host<UdpLink, LoopClock, PEERS, FRAME>;
 
 /// The largest number of other nodes.
 pub(crate) const PEERS: usize = 4;
@@ -46,8 +31,8 @@ pub(crate) const PEERS: usize = 4;
 /// their way to the leader.
 const BATCH: usize = 16 * 1024;
 
-/// A log buffer of 64 KiB for up to 512 entries.
-type Memory = Resources<'static, Host, 8192, 512, PEERS, FRAME, CLIENTS, SESSIONS, BATCH, BATCH>;
+/// Size of the log buffer in units of 8 bytes.
+const RING: usize = 8192;
 
 /// Runs a node, and returns why it cannot continue. If an operator stops it, the process ends.
 pub(crate) fn run(options: NodeOptions) -> Box<dyn Error> {
@@ -59,29 +44,31 @@ fn try_run(options: NodeOptions) -> Result<Infallible, Box<dyn Error>> {
     #[cfg(unix)]
     super::signals::watch()?;
     messages::detach();
-    let NodeOptions { id, timeout, .. } = options;
+    let NodeOptions { id, timeout, serves_other_hosts, .. } = options;
     let event_loop = EventLoop::new().map_err(|error| format!("node {id} cannot start: {error}"))?;
     let own = own_address(&options)?;
     let udp = open_udp(&event_loop, &options, own)?;
     // The node listens only after it has read its log, so that clients use another node meanwhile.
     check_tcp(&options, own)?;
-    let ClusterKey { cluster, secret, other, .. } = open_key(&options)?;
-    let (store, size) = open_log(&options, cluster)?;
+    let key = open_key(&options)?;
+    Token::accept(&key);
+    let ClusterKey { cluster, secret, other, .. } = key;
+    let (log, size) = open_log(&options, cluster)?;
     // With several commands, the node has work while its disk syncs.
-    let store = store.with_sync_thread(|| Service::commands() > 1)?.with_error_report(|error| say!("{error}"));
-    let clock = OnBoard::new(event_loop.clock(), &read_machine_id(&options, store.board()?)?, 0);
+    let log = log.with_sync_thread(|| Service::commands() > 1)?.with_error_report(|error| say!("{error}"));
+    let machine_id = read_machine_id(&options, log.board()? != 0)?;
     let voters = NodeSet::first(options.addresses.len() as u32);
     let config = Config {
+        without_commissioning: options.without_commissioning,
         election_timeout: timeout,
         heartbeat_interval: quoring::Duration(timeout.0 / 10),
         // As rarely as the log allows, because a snapshot takes several syncs.
         snapshot_after: (size.page * u32::from(size.log_pages) / 256).max(400),
         ..Config::new(id, cluster, voters)
     };
-    let transport = Sealed::new(UdpLink::new(udp, id), event_loop.clock(), &config, SipMac, secret)?;
-    transport.set_keys(secret, other.as_ref().map(|(_, secret)| *secret))?;
-    let memory = Box::leak(Box::new(Memory::new())); // in firmware, use a static
-    let started = block_on(quoring::new(config, store, transport, clock, memory));
+    let (udp, keys) = (UdpLink::new(udp, id), (secret, other.as_ref().map(|(_, secret)| *secret)));
+    let parts = HostParts { config, log, udp, clock: event_loop.clock(), keys, machine_id };
+    let started = parts.start::<PEERS, RING, BATCH>();
     let (node, mut committed, runner) = started.map_err(|error| explain_start(&options, &error))?;
     let clients = open_tcp(&event_loop, &options, own)?;
     // Long enough for an election, and for a client to come back after its pause.
@@ -106,7 +93,7 @@ fn try_run(options: NodeOptions) -> Result<Infallible, Box<dyn Error>> {
     thread::spawn(move || refusals::watch(node));
 
     // This thread does all the work: the node, its application, and a task for each client.
-    let service = Service::new(node, event_loop.clock());
+    let service = Service::new(node, event_loop.clock(), (!serves_other_hosts).then_some(own.ip()));
     event_loop.spawn(service.clone().catch_up());
     let accept = listener::accept(&event_loop, clients, &service);
     match event_loop.block_on(select3(runner.run(), apply(&event_loop, committed), accept)) {

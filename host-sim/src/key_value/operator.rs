@@ -4,22 +4,24 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use futures_lite::future::block_on;
+use quoring::members::CommissionError;
 use quoring::{ClusterId, Node};
 
 use super::addresses::parse_address;
+use super::input::CommandLine;
 use super::key::ClusterKey;
 use super::names::PeerNames;
 use super::node::Host;
 use super::options::{NodeOptions, parse_id};
 use super::reserve::Survey;
 use super::stop::stop;
-use super::text::TextLine;
+use super::token::Token;
 use super::{input, status};
 
-/// How long the command `ready` tries.
+/// How long the commands `ready` and `commission` try.
 const READY_TIME: Duration = Duration::from_secs(30);
 
-/// The pause between two of its attempts.
+/// The pause between two attempts.
 const READY_PAUSE: Duration = Duration::from_millis(50);
 
 /// The time after which `ready` gives up on voters that it cannot ask.
@@ -37,7 +39,7 @@ impl Console {
     /// Executes the commands on standard input.
     pub(crate) fn run(&self) {
         for line in input::commands() {
-            let TextLine { number, text } = match line {
+            let CommandLine { number, text } = match line {
                 Ok(line) => line,
                 Err(error) => return say!("{error}; the node runs on without commands"),
             };
@@ -55,7 +57,8 @@ impl Console {
     /// Executes a command, and passes on its reply or the reason why it has failed. After `stop`,
     /// there is a reply only if it has a warning.
     pub(super) fn execute(&self, command: &str, reply: impl FnOnce(Result<String, String>)) {
-        const KNOWN: &str = "stop [--if-spare], keys, peer ID ADDRESS, ready [--local], or status [--json]";
+        const KNOWN: &str =
+            "commission, stop [--if-spare], keys, token, peer ID ADDRESS, ready [--local], or status [--json]";
         let outcome = match command.split_whitespace().collect::<Vec<_>>()[..] {
             ["stop"] => {
                 // Without a leader, there is no work that could end.
@@ -68,7 +71,9 @@ impl Console {
                 Some(need) => Err(format!("the node runs on, because {need}")),
                 None => stop(),
             },
+            ["commission"] => self.commission(),
             ["keys"] => self.read_keys(),
+            ["token"] => Ok(Token::current().to_string()),
             ["peer", id, address] => self.set_peer(id, address),
             ["ready"] => self.await_reserve(),
             ["ready", "--local"] => self.await_catch_up(),
@@ -77,6 +82,25 @@ impl Console {
             _ => Err(format!("unknown command {}: use {KNOWN}", command.escape_debug())),
         };
         reply(outcome);
+    }
+
+    /// Confirms the first start, once all nodes run and are blank. A command that has failed has no
+    /// later effect.
+    fn commission(&self) -> Result<String, String> {
+        let mut outcome = Ok("the cluster exists already, and nothing has changed".into());
+        until_ready(|| {
+            match self.node.commission() {
+                Ok(()) => outcome = Ok("the cluster has started".into()),
+                Err(CommissionError::OtherNode { node }) => {
+                    outcome = Err(format!("node {node} starts the cluster: run `quoring control {node} commission`"));
+                }
+                Err(_) => {}
+            }
+            let is_decided = outcome.is_err() || self.node.status().committed.0 > 0;
+            let failure = || format!("the cluster has not started: {}", status::line(self.node));
+            is_decided.then(String::new).ok_or_else(failure)
+        })?;
+        outcome
     }
 
     /// Returns why the cluster needs this node, if it does.
@@ -120,15 +144,17 @@ impl Console {
     /// Reads the key files again. After an error the node keeps its keys.
     fn read_keys(&self) -> Result<String, String> {
         let path = self.options.key.display();
-        let ClusterKey { cluster, secret, other, unused } = ClusterKey::read(&self.options.key)?;
-        if cluster != self.cluster {
+        let key = ClusterKey::read(&self.options.key)?;
+        let ClusterKey { cluster, secret, other, unused } = &key;
+        if *cluster != self.cluster {
             return Err(format!("{path} is the key of another cluster: bring back the last one, and use --new-key"));
         }
         if !unused.is_empty() {
             return Err(format!("the node keeps its keys: {}", unused.join("; ")));
         }
-        let (other_path, other) = other.unzip();
-        self.node.transport().set_keys(secret, other).map_err(|error| error.to_string())?;
+        let (other_path, other) = other.clone().unzip();
+        self.node.transport().set_keys(*secret, other).map_err(|error| error.to_string())?;
+        Token::accept(&key);
         Ok(match other_path {
             Some(other) => format!("the node uses the key {path}, and also accepts {}", other.display()),
             None => format!("the node uses the key {path}, and accepts no other"),

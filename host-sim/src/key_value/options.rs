@@ -1,10 +1,11 @@
 //! The options of nodes and clients.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use quoring::{Duration, NodeId};
 
 use super::addresses::Address;
+use super::token::Token;
 use crate::duration::parse_duration;
 
 /// The options of a node.
@@ -14,18 +15,15 @@ pub(crate) struct NodeOptions {
     pub(crate) folder: PathBuf,
     /// The file with the key of the cluster.
     pub(crate) key: PathBuf,
-    pub(crate) existing: bool,
+    pub(crate) without_commissioning: bool,
+    /// Whether clients on other machines may authenticate.
+    pub(crate) serves_other_hosts: bool,
     pub(crate) timeout: Duration,
     /// A file whose content no other machine has.
     pub(crate) machine_id: Option<PathBuf>,
 }
 
 impl NodeOptions {
-    /// Returns the default key path: next to the log folder.
-    pub(crate) fn usual_key(folder: &Path) -> PathBuf {
-        folder.with_file_name("cluster.key")
-    }
-
     /// Returns the other nodes.
     pub(crate) fn peers(&self) -> impl Iterator<Item = (NodeId, &Address)> {
         (0..=u8::MAX).filter_map(NodeId::new).zip(&self.addresses).filter(|(peer, _)| *peer != self.id)
@@ -37,8 +35,8 @@ pub(crate) struct ClientOptions {
     pub(crate) addresses: Vec<Address>,
     /// The index of the node to connect to first.
     pub(crate) first: usize,
-    /// The session to resume, and the number of its next command.
-    pub(crate) session: Option<(String, u32)>,
+    /// The token, or why there is none.
+    pub(crate) token: Result<Token, String>,
     /// The command; `None` if commands come from standard input.
     pub(crate) command: Option<String>,
 }

@@ -6,6 +6,7 @@
 
 use std::cell::Cell;
 use std::io;
+use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Instant;
 
@@ -15,20 +16,22 @@ use embassy_sync::semaphore::{FairSemaphore, Semaphore};
 use futures_lite::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use quoring::client::{Lost, SessionId};
 use quoring::event_loop::{LoopClock, TcpStream};
+use quoring::host::CLIENTS;
 use quoring::members::MembersError;
 use quoring::{Clock, Duration, Members, Node, ProposeError, Refused, Response};
 
 use super::applier::map;
 use super::command::{MapCommand, check_key};
+use super::input::MARK;
 use super::messages::one_line;
-use super::node::{CLIENTS, Host};
+use super::node::Host;
 use super::options::parse_id;
 use super::status;
 use super::stop::is_stopping;
-use super::text::MARK;
+use super::token::{Token, is_local};
 
 /// The version of the protocol.
-const VERSION: u32 = 2;
+const VERSION: u32 = 3;
 
 /// Size in bytes of the longest line.
 const LINE_LIMIT: u64 = 2048;
@@ -73,6 +76,28 @@ impl Drop for CountedCommand {
 pub(crate) struct Service {
     node: Node<'static, Host>,
     clock: LoopClock,
+    /// The node's address, unless it serves other machines too.
+    only_at: Option<IpAddr>,
+}
+
+/// What the node knows about the client of a connection.
+pub(super) struct Peer {
+    address: IpAddr,
+    /// The token that it has presented. A key rotation can end its validity.
+    token: Cell<Option<Token>>,
+    last_request: Cell<Instant>,
+}
+
+impl Peer {
+    pub(super) fn new(address: IpAddr) -> Self {
+        Self { address, token: Cell::new(None), last_request: Cell::new(Instant::now()) }
+    }
+
+    /// Returns a key that is lowest for the connection to close first: a stranger's, and then the
+    /// one that has been silent longest.
+    pub(super) fn rank(&self) -> impl Ord + use<> {
+        (self.token.get().is_some(), self.last_request.get())
+    }
 }
 
 /// A reply other than `ok`.
@@ -83,8 +108,8 @@ enum Failure {
 }
 
 impl Service {
-    pub(crate) const fn new(node: Node<'static, Host>, clock: LoopClock) -> Self {
-        Self { node, clock }
+    pub(crate) const fn new(node: Node<'static, Host>, clock: LoopClock, only_at: Option<IpAddr>) -> Self {
+        Self { node, clock, only_at }
     }
 
     /// Returns the number of commands that have no reply yet.
@@ -101,12 +126,12 @@ impl Service {
     }
 
     /// Serves a client until it leaves, and notes the time of each request.
-    pub(super) async fn serve(&self, client: TcpStream, last_request: &Cell<Instant>) -> io::Result<()> {
+    pub(super) async fn serve(&self, client: TcpStream, peer: &Peer) -> io::Result<()> {
         let (mut client, mut line) = (BufReader::new(client), Vec::new());
         while read_line(&mut client, &mut line).await? {
-            last_request.set(Instant::now());
+            peer.last_request.set(Instant::now());
             let reply = if line.ends_with(b"\n") {
-                self.reply(&line).await
+                self.reply(&line, peer).await
             } else {
                 while read_line(&mut client, &mut line).await? && !line.ends_with(b"\n") {}
                 Err(refuse(format!("the line is longer than {LINE_LIMIT} bytes or has no end")))
@@ -122,18 +147,25 @@ impl Service {
         Ok(())
     }
 
-    async fn reply(&self, line: &[u8]) -> Result<String, Failure> {
+    async fn reply(&self, line: &[u8], peer: &Peer) -> Result<String, Failure> {
         let line = str::from_utf8(line).map_err(|_| refuse("the line is not valid UTF-8"))?;
         // Editors on Windows begin a file with a byte order mark.
         let line = line.trim_start_matches(MARK).trim();
         let (word, rest) = line.split_once(' ').unwrap_or((line, ""));
         match (word, rest.trim()) {
             ("version", "") => Ok(VERSION.to_string()),
+            ("status", "") => Ok(status::line(self.node)),
+            ("auth", token) => self.authenticate(peer, token),
+            // Other nodes send this to find out whether this one works, and get no value.
+            ("get", "ready") if self.check_access(peer).is_err() => {
+                self.await_read().await?;
+                Ok("hidden, because this connection has no valid token".into())
+            }
+            _ if let Err(refusal) = self.check_access(peer) => Err(refusal),
             ("open", "") => {
                 self.await_start().await?;
                 Ok(self.with_timeout(self.node.session()).await?.id().to_string())
             }
-            ("status", "") => Ok(status::line(self.node)),
             ("version" | "open" | "status", _) => Err(refuse(format!("usage: {word}"))),
             ("in", _) if is_stopping() => Err(Failure::Retry("this node is stopping".into())),
             ("in", request) => {
@@ -151,8 +183,7 @@ impl Service {
             ("get", key) if key.is_empty() || key.contains(' ') => Err(refuse("usage: get KEY")),
             ("get", key) => {
                 check_key(key).map_err(refuse)?;
-                self.await_start().await?;
-                self.with_timeout(self.node.read()).await?; // until the map is up to date
+                self.await_read().await?;
                 Ok(map().get(key).map_or("not found".into(), |value| format!("value {value}")))
             }
             // Only the leader can change the voters. The client asks all nodes for it.
@@ -166,6 +197,41 @@ impl Service {
                 Err(refuse(format!("{word} needs a session: use open, then in SESSION NUMBER {line}")))
             }
         }
+    }
+
+    /// Handles `auth`. Without a token, the client only asks whether it may send one.
+    fn authenticate(&self, peer: &Peer, token: &str) -> Result<String, Failure> {
+        self.check_machine(peer)?;
+        if token.is_empty() {
+            return Ok("send the token".into());
+        }
+        peer.token.set(token.parse().ok().filter(|token: &Token| token.is_accepted()));
+        self.check_access(peer).map(|()| "authenticated".into())
+    }
+
+    fn check_machine(&self, peer: &Peer) -> Result<(), Failure> {
+        if self.only_at.is_some_and(|own| !is_local(own, peer.address)) {
+            let way_out = "run the client there, use a tunnel, or start the node with --unencrypted-remote-clients";
+            return Err(refuse(format!("this node serves only its own machine: {way_out}")));
+        }
+        Ok(())
+    }
+
+    fn check_access(&self, peer: &Peer) -> Result<(), Failure> {
+        self.check_machine(peer)?;
+        if !peer.token.get().is_some_and(Token::is_accepted) {
+            let id = self.node.status().id;
+            return Err(refuse(format!(
+                "the token is missing or wrong: first send `auth TOKEN`, with the result of `quoring control {id} token`"
+            )));
+        }
+        Ok(())
+    }
+
+    /// Waits until the map is up to date.
+    async fn await_read(&self) -> Result<(), Failure> {
+        self.await_start().await?;
+        self.with_timeout(self.node.read()).await.map(drop)
     }
 
     /// Executes a command in a session. After a timeout it may still take effect. The client can

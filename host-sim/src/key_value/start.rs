@@ -7,6 +7,7 @@ use std::path::Path;
 
 use futures_lite::future::block_on;
 use quoring::event_loop::{EventLoop, LoopUdp, TcpListener};
+use quoring::host::HostError;
 use quoring::status::{LogIndex, Term};
 use quoring::store::file::{Error, FileLog, FileSize};
 use quoring::store::paged::Owner;
@@ -112,9 +113,9 @@ fn explain_bind(options: &NodeOptions, own: SocketAddr, protocol: &str, error: &
 
 /// Reads the key. Only a node that starts a new log creates a missing one.
 pub(crate) fn open_key(options: &NodeOptions) -> Result<ClusterKey, StartFailure> {
-    let NodeOptions { key, folder, existing, .. } = options;
+    let NodeOptions { key, folder, .. } = options;
     if matches!(key.try_exists(), Ok(false)) {
-        if *existing || folder.join("log").exists() {
+        if folder.join("log").exists() {
             let way_out = "check the path and that its disk is mounted, or copy it from another node of the cluster";
             return Err(format!("{} is missing: {way_out}", key.display()).into());
         }
@@ -128,10 +129,8 @@ pub(crate) fn open_key(options: &NodeOptions) -> Result<ClusterKey, StartFailure
 
 /// Opens the log, or creates it. Returns it with its size.
 pub(crate) fn open_log(options: &NodeOptions, cluster: ClusterId) -> Result<(FileLog<FRAME>, FileSize), StartFailure> {
-    let open = if options.existing { FileLog::open_existing } else { FileLog::open };
-    with_any_size(|size| open(&options.folder, cluster, options.id, size)).map_err(|error| match error {
+    with_any_size(|size| FileLog::open(&options.folder, cluster, options.id, size)).map_err(|error| match error {
         Error::Io(_) => format!("{error}; --dir must be a folder that this user can write to, with free space").into(),
-        Error::Missing(_) if options.existing => format!("{error}; leave out --existing for that start").into(),
         Error::Missing(_) => error.into(),
         Error::Locked(_) => format!("{error}: stop that node, or give each node its own --dir").into(),
         Error::WrongOwner { owner, .. } => Refusal(explain_owner(options, cluster, owner)).into(),
@@ -140,10 +139,14 @@ pub(crate) fn open_log(options: &NodeOptions, cluster: ClusterId) -> Result<(Fil
 }
 
 /// Explains why the node does not start with the log that it has opened.
-pub(crate) fn explain_start(options: &NodeOptions, error: &StartError<Error>) -> StartFailure {
+pub(crate) fn explain_start(options: &NodeOptions, error: &HostError) -> StartFailure {
     let (id, folder) = (options.id, options.folder.display());
     let reason = format!("node {id} cannot start with {folder} and these --peers: {error}");
-    if matches!(error, StartError::Store(Error::Io(_))) { reason.into() } else { Refusal(reason).into() }
+    if matches!(error, HostError::Start(StartError::Store(Error::Io(_)))) {
+        reason.into()
+    } else {
+        Refusal(reason).into()
+    }
 }
 
 /// Opens a log with the size for new ones, or else with any that this program has created.
@@ -168,10 +171,9 @@ fn explain_owner(options: &NodeOptions, cluster: ClusterId, owner: Owner) -> Str
     };
     let cause = format!("{log} belongs to node {node}{other}. Probably the {suspect} or --dir is wrong: check both");
     if is_unused(&options.folder, owner) {
-        let start = if options.existing { "start the node once without --existing" } else { "start the node again" };
         return format!(
             "{cause}. The log is empty and never took part in a cluster, so if both are right, for instance because \
-             the key was copied after the first start, it is safe to delete {log} and {lock}, and to {start}"
+             the key was copied after the first start, it is safe to delete {log} and {lock}, and to start the node again"
         );
     }
     format!(

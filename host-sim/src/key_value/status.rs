@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use futures_lite::future::block_on;
 use quoring::status::{LogIndex, PeerStatus, WaitReport};
-use quoring::{Node, NodeSet, Role, Status};
+use quoring::{Node, NodeSet, Role, Status, Wait};
 use serde_json::{Map, Value, json};
 
 use super::node::Host;
@@ -31,7 +31,7 @@ pub(crate) fn print_waits(node: Node<'static, Host>) {
     let (id, mut watch) = (node.status().id, node.watch_waits());
     while let Some(report) = block_on(watch.next()) {
         *LAST_REPORT.lock().expect("no thread has panicked") = Some((report, Instant::now()));
-        say!("node {id} {report}{}", report.wait.map(|_| address_problem(node)).unwrap_or_default());
+        say!("node {id} {report}{}", report.wait.map(|wait| advice(node, wait)).unwrap_or_default());
     }
 }
 
@@ -77,6 +77,7 @@ pub(crate) fn json(node: Node<'static, Host>) -> Value {
         "voters": ids(status.members.voters),
         "learners": ids(status.members.learners),
         "peers": Vec::from_iter(peers),
+        "unencrypted": ids(node.transport().unencrypted_peers()),
         "refusals": Map::from_iter(node.refusals().iter().map(counter)),
         "seals": Map::from_iter(node.transport().counts().iter().map(counter)),
     })
@@ -89,11 +90,15 @@ pub(crate) fn wait(node: Node<'static, Host>) -> Option<String> {
     let duration = last.filter(|last| last.0.wait == Some(wait)).map(|(report, at)| {
         format!(" (for {} s)", (Duration::from_micros(report.duration.0) + at.elapsed()).as_secs())
     });
-    Some(format!("{wait}{}{}", duration.unwrap_or_default(), address_problem(node)))
+    Some(format!("{wait}{}{}", duration.unwrap_or_default(), advice(node, wait)))
 }
 
-/// Returns what may be wrong with the address of a missing peer, as an addition to a wait.
-fn address_problem(node: Node<'static, Host>) -> String {
+/// Returns an addition to a wait: the command that ends it, or what may be wrong with the address
+/// of a missing peer.
+fn advice(node: Node<'static, Host>, wait: Wait) -> String {
+    if let Wait::Commission { node } = wait {
+        return format!("; if this is the first start, run `quoring control {node} commission` with its --dir");
+    }
     let peers = NodeSet::first(32).iter().filter_map(|id| node.peer_status(id));
     let mut missing = peers.filter(|peer| peer.silence.is_none_or(|silence| silence > SILENCE));
     missing.find_map(|peer| names::problem_of(peer.id)).map(|problem| format!("; {problem}")).unwrap_or_default()
@@ -106,7 +111,9 @@ fn peers(node: Node<'static, Host>) -> String {
             .map_or_else(|| "never heard".into(), |silence| format!("heard {:.1} s ago", silence.0 as f64 / 1e6));
         let durable = if matched > LogIndex::ZERO { format!(", durable {matched}") } else { String::new() };
         let failures = if send_failures > 0 { format!(", {send_failures} messages not sent") } else { String::new() };
-        format!("; node {id}: {heard}{durable}{failures}")
+        let is_old = node.transport().unencrypted_peers().contains(id);
+        let cipher = if is_old { ", not encrypted until it is updated" } else { "" };
+        format!("; node {id}: {heard}{durable}{failures}{cipher}")
     };
     let Status { id, leader, .. } = node.status();
     // A follower receives messages only from its leader.

@@ -5,7 +5,7 @@ use memchr::memmem;
 use quoring_core::recording::{MAGIC, START};
 
 use super::{READ_AGAIN, RecordedItem};
-use crate::dump::{Dump, DumpFormat, decode_text, describe_file, describe_packed};
+use crate::dump::{Dump, DumpFormat, FORMATS, decode_text};
 
 /// Size in bytes of the length before each part in RAM.
 const LENGTH: usize = 4;
@@ -21,14 +21,11 @@ pub(crate) struct Parts {
 }
 
 /// Returns the recording in this file: a dump of the RAM, or the log of a debug probe.
-pub(crate) fn find_parts(file: Vec<u8>) -> Result<Parts> {
-    let packed = describe_packed(&file);
-    let dump = Dump::decode(file)?;
-    let found = in_dump(&dump);
-    match (packed, &dump.defect) {
-        (Some(packed), _) if found.is_err() => bail!(packed),
-        (_, Some(defect)) => found.with_context(|| defect.clone()),
-        _ => found,
+pub(crate) fn find_parts(file: Vec<u8>, format: Option<DumpFormat>) -> Result<Parts> {
+    let dump = Dump::decode(file, format)?;
+    match &dump.defect {
+        Some(defect) => in_dump(&dump).with_context(|| defect.clone()),
+        None => in_dump(&dump),
     }
 }
 
@@ -61,8 +58,9 @@ fn describe_without_recording(dump: &Dump) -> String {
     } else if dump.find(b"QPL").nth(1).is_some() && dump.format != DumpFormat::Elf {
         "it contains no recording, but seems to contain a log, which `quoring inspect` shows".into()
     } else {
-        let kind = describe_file(dump.bytes()).map_or_else(String::new, |kind| format!(" ({kind})"));
-        format!("it contains no recording{kind}; is the recorder in the `Config` of the node, and in the dump?")
+        format!(
+            "it contains no recording; is the recorder in the `Config` of the node, and in the dump? Also, {FORMATS}"
+        )
     }
 }
 
@@ -145,6 +143,10 @@ mod tests {
     use quoring::recording::{RamRecorder, Recorder};
 
     use super::*;
+
+    fn find_parts(file: Vec<u8>) -> Result<Parts> {
+        super::find_parts(file, None)
+    }
 
     fn record(recorder: &impl Recorder, part: &[u8], is_start: bool) {
         recorder.begin(part.len(), is_start);

@@ -10,8 +10,8 @@ use quoring_core::recording::{
 };
 use quoring_core::wire::StateDigest;
 use quoring_core::{
-    EntryId, Generations, Instant, Late, LogGenerations, LogIndex, NodeId, Progress, Raft, Recovered, Rejection,
-    RequestId, Transmit,
+    Config, EntryId, Generations, Instant, Late, LogGenerations, LogIndex, NodeId, Progress, Raft, Recovered,
+    Rejection, RequestId, Transmit,
 };
 use quoring_ring::{Applier, Checksum, DEFAULT_CRC32C, Flusher, HeapStorage, Reader};
 
@@ -109,6 +109,7 @@ pub(crate) enum RecordedItem<'i> {
     Digest(StateDigest),
     ClockStop,
     RequireCommission,
+    SnapshotStarted,
     Commission(Instant),
     UnlistedNode(Instant, NodeId),
     /// A part of an earlier release that has no effect.
@@ -144,6 +145,7 @@ impl<'i> RecordedItem<'i> {
             }
             (&CLOCK_STOP, rest) => Some((0, Self::ClockStop, rest)),
             (&quoring_core::recording::REQUIRE_COMMISSION, rest) => Some((0, Self::RequireCommission, rest)),
+            (&quoring_core::recording::SNAPSHOT_STARTED, rest) => Some((0, Self::SnapshotStarted, rest)),
             (&quoring_core::recording::COMMISSION, bytes) => {
                 postcard::take_from_bytes(bytes).ok().map(|(now, rest)| (0, Self::Commission(now), rest))
             }
@@ -227,13 +229,14 @@ impl Board {
     /// Replays a run from the start of the node to its end. `number` is that of the start among all
     /// parts, and follows the part that is replayed.
     fn repeat_run<'p>(&mut self, start: &Start, parts: &'p [Vec<u8>], number: &mut usize) -> Result<()> {
-        let config = start.config(admit);
         let decode = |part: &'p Vec<u8>| RecordedItem::take(part).filter(|(.., rest)| rest.is_empty());
         let items: Vec<_> = parts.iter().map_while(decode).collect();
         if items.len() < parts.len() {
             *number += items.len() + 1;
             bail!("this part is no input that this version of Quoring knows");
         }
+        let without_commissioning = !items.iter().any(|(_, item, _)| matches!(item, RecordedItem::RequireCommission));
+        let config = Config { without_commissioning, ..start.config(admit) };
         let rejected = items.iter().filter_map(|(_, item, _)| match *item {
             RecordedItem::Input(Input::Rejected(crc, rejection)) => Some((crc, rejection)),
             _ => None,
@@ -290,7 +293,7 @@ impl Board {
                 RecordedItem::Input(input) => self.sent.extend(core.take(now, &input).map(|message| (now.0, message))),
                 RecordedItem::Digest(digest) => core.raft.handle_digest(digest),
                 RecordedItem::ClockStop => core.raft.handle_clock_stop(),
-                RecordedItem::RequireCommission => core.raft.require_commission(),
+                RecordedItem::SnapshotStarted => core.raft.handle_snapshot_started(),
                 RecordedItem::Commission(now) => _ = core.raft.commission(now),
                 RecordedItem::UnlistedNode(now, node) => core.raft.handle_unlisted_node(now, node),
                 RecordedItem::HasJob(has_job) => core.raft.set_has_job(has_job),
@@ -305,7 +308,10 @@ impl Board {
                 RecordedItem::FitUntil(now, deadline) => core.raft.set_fit_until(now, deadline),
                 RecordedItem::ApplicationTimeout(timeout) => core.raft.set_application_timeout(timeout),
                 // The start has taken these.
-                RecordedItem::Promise(_) | RecordedItem::StoredCommit(_) | RecordedItem::Generations(_) => {}
+                RecordedItem::Promise(_)
+                | RecordedItem::StoredCommit(_)
+                | RecordedItem::Generations(_)
+                | RecordedItem::RequireCommission => {}
                 RecordedItem::SnapshotGenerations(last, generations) => {
                     core.raft.handle_snapshot_generations(last, &generations)
                 }
@@ -323,6 +329,7 @@ impl Board {
                     | RecordedItem::Promise(_)
                     | RecordedItem::StoredCommit(_)
                     | RecordedItem::Generations(_)
+                    | RecordedItem::RequireCommission
                     | RecordedItem::SnapshotGenerations(..)
             ) {
                 repeated = Summary::of(core.raft);

@@ -363,7 +363,7 @@ impl FaultPlan {
 
 /// Draws the duration of a power loss. Most are short. In a long one, the others commit much and
 /// purge entries that the node has missed.
-const fn outage(prng: &mut Prng) -> Micros {
+fn outage(prng: &mut Prng) -> Micros {
     const LONG: Micros = 400 * MILLISECOND;
     if prng.chance(800_000) { prng.octaves(100, LONG) } else { prng.octaves(LONG, 10 * SECOND) }
 }

@@ -1,42 +1,44 @@
 //! The source of all random numbers: splitmix64. Each purpose has its own stream, so that an
 //! additional draw for one purpose does not change the others.
 
+use rand_xoshiro::SplitMix64;
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
+
 #[derive(Clone, Debug)]
-pub(crate) struct Prng(u64);
+pub(crate) struct Prng(SplitMix64);
 
 impl Prng {
     /// Returns the stream of `seed` for this purpose. The numbers depend on the text of `purpose`:
     /// a changed text changes all runs.
     pub(crate) fn new(seed: u64, purpose: &str) -> Self {
         let label = purpose.bytes().fold(0, |hash, byte| mix(hash ^ u64::from(byte)));
-        Self(mix(seed) ^ label)
+        Self(SplitMix64::seed_from_u64(mix(seed) ^ label))
     }
 
-    pub(crate) const fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        mix(self.0)
+    pub(crate) fn next(&mut self) -> u64 {
+        self.0.next_u64()
     }
 
     /// Returns a number in `0..bound`, or 0 if `bound` is 0.
-    pub(crate) const fn below(&mut self, bound: u64) -> u64 {
+    pub(crate) fn below(&mut self, bound: u64) -> u64 {
         ((self.next() as u128 * bound as u128) >> 64) as u64
     }
 
     /// Returns a number in `low..=high`.
-    pub(crate) const fn between(&mut self, low: u64, high: u64) -> u64 {
+    pub(crate) fn between(&mut self, low: u64, high: u64) -> u64 {
         low + self.below(high - low + 1)
     }
 
     /// Returns a number in `low..=high`. All powers of two in between are equally likely, so most
     /// numbers are small. `low` must be above zero and `high` below 2^63.
-    pub(crate) const fn octaves(&mut self, low: u64, high: u64) -> u64 {
+    pub(crate) fn octaves(&mut self, low: u64, high: u64) -> u64 {
         let ceiling = 2 << self.between(low.ilog2() as u64, high.ilog2() as u64);
         let draw = self.between(low, ceiling);
         if draw < high { draw } else { high }
     }
 
     /// Returns true with this probability per million.
-    pub(crate) const fn chance(&mut self, per_million: u32) -> bool {
+    pub(crate) fn chance(&mut self, per_million: u32) -> bool {
         self.below(1_000_000) < per_million as u64
     }
 
@@ -60,10 +62,10 @@ impl Prng {
     }
 }
 
-const fn mix(mut z: u64) -> u64 {
-    z = (z ^ (z >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-    z = (z ^ (z >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-    z ^ (z >> 31)
+/// Returns the number that SplitMix64 draws when its state has advanced to `state`.
+fn mix(state: u64) -> u64 {
+    const STEP: u64 = 0x9E37_79B9_7F4A_7C15;
+    SplitMix64::seed_from_u64(state.wrapping_sub(STEP)).next_u64()
 }
 
 #[cfg(test)]

@@ -2,17 +2,18 @@
 
 mod frame;
 mod line;
-mod other_formats;
 mod savvycan;
 mod stamps;
 mod text;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 
 pub(crate) use self::frame::{Identifier, InterfaceName, LoggedFrame, Payload};
 use self::line::{LogLine, words};
+use self::savvycan::CsvRows;
 use self::stamps::Stamps;
 use self::text::LineSplitter;
+use crate::sim::Micros;
 
 /// After this many lines without a frame, the input is not a log.
 const LINES_WITHOUT_FRAME: u64 = 200;
@@ -21,9 +22,9 @@ const LINES_WITHOUT_FRAME: u64 = 200;
 const INTERFACES: usize = 16;
 
 /// The reader of a log.
-#[derive(Default)]
 pub(crate) struct LogReader {
     splitter: LineSplitter,
+    csv: CsvRows,
     lines: ParsedLines,
 }
 
@@ -36,16 +37,19 @@ struct ParsedLines {
     skipped: u64,
     /// The number and the beginning of the first line that was skipped.
     first_skipped: Option<(u64, String)>,
-    /// What to do, if the skipped lines look like those of another tool.
-    other_format: Option<String>,
     lacks_stamps: bool,
 }
 
 impl LogReader {
+    /// `csv_unit` is the unit of the time stamps, if the log is a CSV file.
+    pub(crate) fn new(csv_unit: Micros) -> Self {
+        Self { splitter: LineSplitter::default(), csv: CsvRows::new(csv_unit), lines: ParsedLines::default() }
+    }
+
     /// Reads the next bytes, and appends the frames that they complete.
     pub(crate) fn read(&mut self, bytes: &[u8], frames: &mut Vec<LoggedFrame>) -> Result<()> {
-        let Self { splitter, lines } = self;
-        splitter.split(bytes, |line| lines.parse(line, frames))?;
+        let Self { splitter, csv, lines } = self;
+        splitter.split(bytes, |line| lines.parse(line, csv, frames))?;
         if lines.interfaces.is_empty() && (lines.count >= LINES_WITHOUT_FRAME || lines.lacks_stamps) {
             self.check()?;
         }
@@ -67,16 +71,16 @@ impl LogReader {
     /// Fails with the likely reason if most lines were not frames.
     pub(crate) fn check(&self) -> Result<()> {
         let lines = &self.lines;
-        match (&lines.first_skipped, &lines.other_format) {
+        match &lines.first_skipped {
             _ if !lines.interfaces.is_empty() && 2 * lines.skipped <= lines.count => Ok(()),
             _ if lines.lacks_stamps => bail!("the frames have no time stamps: log them with `candump -L can0`"),
-            (_, Some(advice)) => bail!("{advice}"),
-            (Some((number, text)), _) => bail!(
+            Some((number, text)) => bail!(
                 "this is no log of candump. Line {number} is \"{text}\", and `candump -L can0` writes lines such as \
-                 \"(1700000000.000100) can0 688#3E06040AE6A339DA\". Open a log of another tool in SavvyCAN, and \
-                 save it as \"GVRET Logs\""
+                 \"(1700000000.000100) can0 688#3E06040AE6A339DA\". The CSV of SavvyCAN is accepted too, if no \
+                 spreadsheet has changed it. Unpack a compressed log. Convert ASC, BLF, TRC, MF4 and the CSV of \
+                 python-can with `can_logconvert`"
             ),
-            (None, _) => bail!("the log is empty: check the interface, its bit rate, and the cable of the adapter"),
+            None => bail!("the log is empty: check the interface, its bit rate, and the cable of the adapter"),
         }
     }
 
@@ -92,12 +96,15 @@ impl LogReader {
 }
 
 impl ParsedLines {
-    fn parse(&mut self, line: &[u8], frames: &mut Vec<LoggedFrame>) -> Result<()> {
+    fn parse(&mut self, line: &[u8], csv: &mut CsvRows, frames: &mut Vec<LoggedFrame>) -> Result<()> {
         self.count += 1;
-        let parsed = LogLine::parse(line).or_else(|| savvycan::parse(line).inspect(|_| self.stamps.expect_csv()));
+        let parsed = LogLine::parse(line).or_else(|| csv.parse(line).inspect(|_| self.stamps.expect_csv()));
         let Some(LogLine { stamp, interface, id, payload }) = parsed else {
+            // Skipping the rows with such an identifier would make a node look silent.
+            let is_rounded = line.first().is_some_and(u8::is_ascii_digit) && line.windows(2).any(|it| it == b"E+");
+            ensure!(!is_rounded, "a spreadsheet has rounded line {}: use the file as it was recorded", self.count);
             // `candump -e` explains an error frame in lines that begin with a tab.
-            if !line.starts_with(b"\t") && !line.starts_with(savvycan::HEADER) {
+            if !line.starts_with(b"\t") && !csv.read_header(line) {
                 self.skip(line);
             }
             return Ok(());
@@ -125,9 +132,6 @@ impl ParsedLines {
         }
         self.skipped += 1;
         self.first_skipped.get_or_insert_with(|| (self.count, printable(line.trim_ascii())));
-        if self.other_format.is_none() {
-            self.other_format = other_formats::advice(line);
-        }
     }
 }
 

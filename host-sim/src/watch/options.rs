@@ -12,6 +12,8 @@ pub(crate) struct WatchOptions {
     pub(crate) buses: [BusOptions; 2],
     pub(crate) health_id: Option<u32>,
     pub(crate) timeout: Option<Micros>,
+    /// The unit of the time stamps in a CSV file.
+    pub(crate) csv_unit: Micros,
     pub(crate) shows_frames: bool,
     pub(crate) draws: bool,
 }

@@ -124,8 +124,25 @@ fn elf_object(bytes: &[u8]) -> Vec<u8> {
     [&header, bytes, &[0; 40], &words(&[0, 1, 3, BASE, 52, size, 0, 0, 1, 0])].concat()
 }
 
+/// Returns these options, with `--format` for a dump that one of the functions above has written.
+fn with_format(dump: &[u8], options: &str) -> String {
+    let format = match dump {
+        _ if options.contains("--format") => "",
+        [b':', ..] => "--format hex",
+        [b'S' | b's', b'0' | b'3', ..] => "--format srec",
+        [b'U', b'F', b'2', ..] => "--format uf2",
+        _ => "",
+    };
+    format!("{format} {options}")
+}
+
+fn inspect(dump: impl AsRef<[u8]>, options: &str) -> Value {
+    common::inspect(&dump, &with_format(dump.as_ref(), options))
+}
+
 /// Continues the log of node 2 in a file with this name. Returns its bytes and the output.
 fn recover(dump: impl AsRef<[u8]>, name: &str, options: &str) -> Result<(Vec<u8>, String), String> {
+    let options = with_format(dump.as_ref(), options);
     write("dump", dump);
     let ended = recover_with_tag(format!("dump --voters 2 --output {name} {options}"));
     let Ok(changed) = fs::read(path(name)) else { return Err(ended.refused("").messages) };
@@ -147,6 +164,7 @@ fn check_same(flash: &[u8], dump: impl AsRef<[u8]>, options: &str) -> Value {
 /// Checks that both commands refuse a dump with these words, and do not advise to erase anything.
 #[track_caller]
 fn check_refused(dump: impl AsRef<[u8]>, options: &str, words: &str) {
+    let options = &with_format(dump.as_ref(), options);
     let refusal = recover(dump, "new", options).unwrap_err();
     for text in [quoring(format!("inspect dump {options}")).text(1).lines().last().unwrap(), &refusal] {
         contains(text, words);
@@ -362,14 +380,16 @@ fn records_are_read_in_any_order_and_as_any_editor_saves_them() {
     let mut records = pieces(&log, 32);
     records.extend([(0, &[1, 2][..]), (0xFFFF_FFF0, &[3])]);
     records.reverse();
-    for text in [intel_hex(&records), srec(&records)] {
+    for (text, format) in [(intel_hex(&records), "hex"), (srec(&records), "srec")] {
         let windows = format!("\u{FEFF}{}\r\n\u{1A}", text.replace('\n', " \r\n"));
         let utf16 = |bytes: fn(u16) -> [u8; 2]| windows.encode_utf16().flat_map(bytes).collect::<Vec<u8>>();
         let (little, big) = (utf16(u16::to_le_bytes), utf16(u16::to_be_bytes));
-        for dump in [text.to_lowercase().into(), text.repeat(2).into(), windows.into(), little[2..].into(), little, big]
-        {
-            check_same(&log, dump, "");
+        for dump in [text.to_lowercase().into(), text.repeat(2).into(), windows.into(), little, big] {
+            check_same(&log, dump, &format!("--format {format}"));
         }
+        write(&format!("dump.{}", format.to_uppercase()), &text);
+        quoring(format!("inspect dump.{}", format.to_uppercase())).text(0);
+        contains(&quoring("inspect dump").text(1), "be named .hex, .srec or .uf2");
         for offset in ["0x9000F000", "2415980544"] {
             check_same(&log, &text, &format!("--offset {offset}"));
         }
@@ -378,7 +398,8 @@ fn records_are_read_in_any_order_and_as_any_editor_saves_them() {
     assert_eq!(check_same(&log, elf_object(&log), "")["medium"]["offset"], BASE);
     // These raw dumps only begin like a file with addresses.
     check_same(&log, [elf(&firmware(999)), log.clone()].concat(), "");
-    check_same(&log, [uf2(&records[..2]), log.clone()].concat(), "");
+    check_same(&log, [uf2(&records[..2]), log.clone()].concat(), "--format raw");
+    contains(&quoring("inspect dump").text(1), "the file begins like UF2");
 }
 
 #[test]
@@ -389,7 +410,7 @@ fn foreign_blocks_and_other_families_in_a_uf2_file_are_skipped() {
     other_family.chunks_mut(512).for_each(|block| block[28] ^= 1);
     for foreign in [vec![0; 512], vec![0xFF; 4096], firmware(4096), other_family] {
         for at in [0, 1024, blocks.len()] {
-            check_same(&log, [&blocks[..at], &foreign, &blocks[at..]].concat(), "");
+            check_same(&log, [&blocks[..at], &foreign, &blocks[at..]].concat(), "--format uf2");
         }
     }
 }
@@ -399,14 +420,14 @@ fn a_damaged_or_incomplete_file_with_addresses_is_named_as_such() {
     let log = flash(WRAPPED);
     let (records, blocks) = (pieces(&log, 16), uf2(&pieces(&log, 256)));
     let (hex, srec) = (intel_hex(&records), srec(&records));
-    check_refused(hex.replacen("51504C", "51504D", 1), "", "line 2 of the Intel HEX file is damaged: its checksum");
+    check_refused(hex.replacen("51504C", "51504D", 1), "", "line 2 of the Intel HEX file is damaged: invalid checksum");
     check_refused(srec.replacen("51504C", "51504D", 1), "", "line 1 of the S-record file is damaged: its checksum");
     for file in [hex.as_bytes(), srec.as_bytes(), &elf(&log)] {
         check_refused(&file[..file.len() / 2], "", "file is cut off");
         check_refused(&file[..file.len() / 2], "--gaps-erased", "file is cut off");
     }
-    check_refused([b"\xFF", hex.as_bytes()].concat(), "", "line 1 of the Intel HEX file is damaged");
-    check_refused(&blocks[1..], "", "the block at byte 0 of the UF2 file is damaged");
+    check_refused([b"\xFF", hex.as_bytes()].concat(), "--format hex", "line 1 of the Intel HEX file is damaged");
+    check_refused(&blocks[1..], "--format uf2", "the block at byte 0 of the UF2 file is damaged");
     check_refused(&elf(&log)[..60], "", "the ELF file is cut off or damaged");
     check_refused(&blocks[..5000], "", "the UF2 file has only 9 of its 32 blocks");
     check_refused([&blocks[..700], &blocks[701..]].concat(), "", "the block at byte 512 of the UF2 file is damaged");
@@ -450,18 +471,16 @@ fn the_changed_log_of_a_file_with_addresses_is_written_alone_and_with_its_addres
 }
 
 #[test]
-fn a_file_that_is_no_log_is_named_as_what_it_is() {
+fn a_file_that_is_no_log_is_refused_with_the_accepted_formats() {
     let log = flash(40);
     let rows = log.chunks(16).enumerate().map(|(row, bytes)| format!("{:08x}: {bytes:02x?}\n", 16 * row));
     let vote = WitnessVote { bootstrap_id: 7, term: Term(3), node: node_id(1) };
     let vote = WitnessRecord { vote, generation: 0, voted_generation: 0 }.encode(CLUSTER, DEFAULT_CRC32C);
     let vote_page = [&vote[..], &[0xFF; PAGE - 16]].concat();
     for (dump, words) in [
-        ([b"\x1F\x8B\x08\0", &log[..]].concat(), "compressed with gzip; unpack it"),
-        ([b"PK\x03\x04", &log[..]].concat(), "a zip archive; unpack it"),
-        ([b"\xFD7zXZ\0", &firmware(99)[..]].concat(), "compressed with xz; unpack it"),
-        ("Reading flash\r\nDone, 8192 bytes\r\n".into(), "the file is a text"),
-        (rows.collect::<String>().into(), "the file is a hex dump"),
+        ([b"\xFD7zXZ\0", &firmware(99)[..]].concat(), "unpack an archive"),
+        ("Reading flash\r\nDone, 8192 bytes\r\n".into(), "must contain raw bytes or ELF"),
+        (rows.collect::<String>().into(), "convert a hex dump"),
         (Vec::new(), "the image is empty"),
         (firmware(5000), "this is not a log: no page of a log was found"),
         ([&b"wifi=plant7"[..], &[0; 99]].concat(), "no page of a log was found"),

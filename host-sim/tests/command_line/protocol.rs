@@ -7,7 +7,7 @@ use std::process::{Child, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::common::{addresses, command};
+use super::common::{Expected, addresses, command, quoring};
 
 const PAGE: &str = include_str!("../../../drivers/PROTOCOL.md");
 
@@ -34,29 +34,33 @@ fn await_some<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
 /// Three processes of `quoring serve`. They end with this value.
 struct Cluster {
     addresses: Vec<String>,
+    token: String,
     nodes: Vec<Child>,
 }
 
 impl Cluster {
     fn start() -> Self {
-        let mut cluster = Self { addresses: addresses(), nodes: Vec::new() };
+        let mut cluster = Self { addresses: addresses(), token: String::new(), nodes: Vec::new() };
         for id in 0..3 {
             let mut node = command(&format!("serve {id} --timeout 400 --peers {}", cluster.addresses.join(",")));
             cluster.nodes.push(node.stdin(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
         }
+        quoring("control 0 commission").text(0);
+        cluster.token = quoring("control 0 token").text(0).trim().into();
         // A new node votes only after it has heard all others, so none may be killed before.
         (0..3).for_each(|id| assert_eq!(cluster.ask(id, "get nothing"), "ok not found"));
         cluster
     }
 
-    /// Sends bytes on a new connection, and returns all that comes back.
+    /// Sends the token and bytes on a new connection, and returns the replies to the bytes.
     fn send(&self, id: usize, bytes: &[u8]) -> String {
         let mut link = await_some("a connection", || TcpStream::connect(&self.addresses[id]).ok());
         let mut replies = String::new();
         link.set_read_timeout(Some(TIMEOUT)).unwrap();
+        writeln!(link, "auth {}", self.token).unwrap();
         link.write_all(bytes).and_then(|()| link.shutdown(Shutdown::Write)).unwrap();
         link.read_to_string(&mut replies).unwrap();
-        replies
+        replies.strip_prefix("ok authenticated\n").expect("a valid token").into()
     }
 
     /// Sends bytes to node 0, and returns the first word of each reply.
@@ -101,6 +105,7 @@ fn each_example_is_what_a_node_replies() {
         for exchange in on_follower.unwrap_or(block).lines().collect::<Vec<_>>().chunks(2) {
             let [request, expected] = [(0, "> "), (1, "< ")].map(|(at, mark)| exchange[at].strip_prefix(mark).unwrap());
             let request = session.as_ref().map_or_else(|| request.into(), |(shown, real)| request.replace(shown, real));
+            let request = request.replace("3f9a...", &cluster.token);
             // On a busy machine, the leader can change at any time.
             let reply = await_some(&request, || {
                 let id = (cluster.leader() + usize::from(on_follower.is_some())) % 3;
@@ -187,14 +192,15 @@ mod clients {
                            %60id%60%20%2A%20%26%20100%25%20%2541%20%2B%2F%09%0D%0Aget%20x%0A";
 
     /// Starts the client in this language, which also names its interpreter.
-    fn start(language: &str, peers: &str, arguments: &[&str]) -> Child {
+    fn start(language: &str, (peers, token): (&str, &str), arguments: &[&str]) -> Child {
         let mut client = Command::new("timeout");
         client.arg(TIMEOUT.as_secs().to_string());
         match language {
             "python" => client.args(["python3", "-c", include_str!("../../../drivers/examples/clients/kv.py")]),
             _ => client.args(["bash", "-c", include_str!("../../../drivers/examples/clients/kv.sh"), "kv.sh"]),
         };
-        client.args(arguments).env("PEERS", peers).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
+        client.args(arguments).envs([("PEERS", peers), ("QUORING_TOKEN", token)]);
+        client.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
     }
 
     /// Returns the output of a client, or its message if it exits with 1.
@@ -213,14 +219,17 @@ mod clients {
         mock.set_nonblocking(true).unwrap();
         let (link, _) = await_some("a client", || mock.accept().ok());
         link.set_read_timeout(Some(TIMEOUT)).unwrap();
-        let request = BufReader::new(&link).lines().next().unwrap().unwrap();
+        let mut lines = BufReader::new(&link).lines().map(Result::unwrap);
+        assert!(lines.next().unwrap().starts_with("auth "));
+        writeln!(&link, "ok authenticated").unwrap();
+        let request = lines.next().unwrap();
         (link, request)
     }
 
     fn check(language: &str) {
         let mut cluster = Cluster::start();
-        let peers = cluster.addresses.join(",");
-        let run = |arguments: &[&str]| outcome(start(language, &peers, arguments));
+        let (peers, token) = (cluster.addresses.join(","), &cluster.token.clone());
+        let run = |arguments: &[&str]| outcome(start(language, (&peers, token), arguments));
 
         assert_eq!(run(&["put", "ä key", AWKWARD]).unwrap(), "created\n");
         assert_eq!(cluster.ask(2, "get %C3%A4%20key"), format!("ok value {ENCODED}"));
@@ -228,6 +237,8 @@ mod clients {
         assert_eq!(run(&["cas", "ä key", AWKWARD, "-n"]).unwrap(), "swapped\n");
         assert_eq!(run(&["cas", "count", "-", "12"]).unwrap(), "swapped\n");
         assert!(run(&["put", "a", ""]).unwrap_err().starts_with("refused "));
+        let stranger = outcome(start(language, (&peers, &"0".repeat(32)), &["get", "count"]));
+        assert!(stranger.unwrap_err().starts_with("refused the token"));
         // A value from a client that does not encode.
         let session = cluster.ask(0, "open").replace("ok ", "");
         assert_eq!(cluster.ask(0, &format!("in {session} 1 put raw grün\\n100%")), "ok created");
@@ -236,7 +247,7 @@ mod clients {
         // The same line comes again after `retry` and after no reply, but not after `lost`.
         let mock = TcpListener::bind("127.0.0.1:0").unwrap();
         let mock_address = mock.local_addr().unwrap().to_string();
-        let client = start(language, &mock_address, &["add", "a", "1"]);
+        let client = start(language, (&mock_address, token), &["add", "a", "1"]);
         let line = "in S 1 add a 1";
         for (expected, reply) in [("open", "ok S\n"), (line, "retry later\n"), (line, ""), (line, "lost gone\n")] {
             let (mut link, request) = accept(&mock);
@@ -248,7 +259,7 @@ mod clients {
         // The mock passes requests to the leader, which applies the command and dies in its reply.
         let leader = cluster.leader();
         let others = [0, 1, 2].map(|offset| &*cluster.addresses[(leader + offset) % 3]).join(",");
-        let client = start(language, &format!("{mock_address},{others}"), &["add", "count", "-2"]);
+        let client = start(language, (&format!("{mock_address},{others}"), token), &["add", "count", "-2"]);
         let (link, request) = accept(&mock);
         writeln!(&link, "{}", cluster.ask(leader, &request)).unwrap();
         let (link, request) = accept(&mock);

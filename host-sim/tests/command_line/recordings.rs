@@ -112,14 +112,14 @@ fn the_calls_with_parts_of_their_own_are_recorded_and_repeated() {
     raft.handle_digest(StateDigest { index: LogIndex(9), value: 7 });
     raft.handle_clock_stop();
     raft.handle_unlisted_node(quoring_core::Instant(100), NodeId::new(20).unwrap());
-    raft.require_commission();
+    raft.handle_snapshot_started();
     assert!(raft.commission(quoring_core::Instant(101)).is_err());
     let parts = recorder.0.lock().unwrap().clone();
     assert!(parts.contains(&vec![2, 9, 7]));
     assert!(parts.contains(&vec![6]));
     assert!(parts.contains(&vec![11, 100, 20]));
-    assert!(parts.contains(&vec![12]) && parts.contains(&vec![13, 101]));
-    assert_eq!(repeated(text(&parts)).inputs, 7);
+    assert!(parts.contains(&vec![12]) && parts.contains(&vec![13, 101]) && parts.contains(&vec![23]));
+    assert_eq!(repeated(text(&parts)).inputs, 8);
 }
 
 #[test]
@@ -201,5 +201,6 @@ fn a_recorder_is_found_in_a_file_with_addresses_and_after_a_copy_of_its_magic_nu
     let ram = ram(&record(3, 1, FaultSet::None).0[..400]);
     let program = [&ram[..8], &[0x5A; 100]].concat();
     let pieces = [(0x0800_0000, &program[..])].into_iter().chain((0x2000_0004..).step_by(16).zip(ram.chunks(16)));
-    assert_eq!(repeated(intel_hex(&Vec::from_iter(pieces))).events, repeated(&ram).events);
+    write("board.hex", intel_hex(&Vec::from_iter(pieces)));
+    assert_eq!(repeat(&[path("board.hex")]).unwrap().events, repeated(&ram).events);
 }

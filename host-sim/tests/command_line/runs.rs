@@ -211,16 +211,14 @@ const BOUND: &str = "bound --json --round-trip 2ms";
 const WEAR: &str = "wear --pages 8 --endurance 10000 --entry 32 --rate 1 --page";
 
 #[test]
-fn a_usage_error_says_what_is_wrong_and_shows_the_usage_of_the_command() {
+fn a_usage_error_says_what_is_wrong_and_points_to_the_help() {
     let wrong = format!(
         "run --nodes 0; run --nodes 33; run --seed -1; run --entries many; run --faults some; run --colour; sweep; \
          sweep --seeds 9..1; sweep --seeds 9; sweep --seeds 1..9 --shard 3/3; serve; serve 32; replicate; \
          inspect dump --word 3; inspect dump --erased fff; wear --page 2048; {WEAR} 2x; {WEAR} 2048 --snapshot-bytes 9"
     );
     for arguments in wrong.split("; ") {
-        let usage = format!("\n\nUsage: quoring {} ", arguments.split(' ').next().unwrap());
-        let ended = quoring(arguments).refused(&usage);
-        assert_eq!((&*ended.output, ended.messages.matches("Usage:").count()), ("", 1), "{arguments}");
+        assert_eq!(quoring(arguments).refused("--help").output, "", "{arguments}");
     }
     quoring("frobnicate").refused("\n\nUsage: quoring [OPTIONS]\n       quoring <COMMAND>");
     quoring("run --nodes 33").refused("error: invalid value '33' for '--nodes <N>'").refused("--help");

@@ -25,7 +25,7 @@ fn a_cluster_in_one_terminal_survives_a_killed_node() {
     writeln!(input, "kill 0\nadd visits 4").unwrap();
     wait_for("7");
     writeln!(input, "start 0").unwrap();
-    assert_eq!(quoring(format!("client --peers {peers} --at 1 get visits")).text(0), "value 7\n");
+    assert_eq!(quoring(format!("client --peers {peers} --dir data --at 1 get visits")).text(0), "value 7\n");
     writeln!(input, "kill 3").unwrap();
     wait_for("there is no node 3");
     writeln!(input, "quit").unwrap();
@@ -58,7 +58,7 @@ fn a_replaced_node_gets_a_generation() {
         let is_awaited = |line: &String| blank.iter().any(|id| *line == format!("node {id} has recovered"));
         assert_eq!(lines.filter(is_awaited).take(blank.len()).count(), blank.len());
         for id in 0..3 {
-            quoring(format!("client --peers {peers} --at {id} add visits 1")).text(0);
+            quoring(format!("client --peers {peers} --dir data --at {id} add visits 1")).text(0);
         }
         assert!(cluster.wait_with_output().unwrap().status.success());
     };
@@ -77,7 +77,6 @@ fn a_start_that_only_an_operator_can_mend_has_its_own_exit_code_on_request() {
     };
     write("first", "first");
     write("other", "other");
-    assert_eq!(start("--existing --sysexits"), 2, "the disk may be mounted later");
     assert_eq!(start("--machine-id first --timeout 1s"), 0);
     for wrong in ["--machine-id other", "--timeout soon"] {
         assert_eq!([start(wrong), start(&format!("{wrong} --sysexits"))], [2, 78], "{wrong}");

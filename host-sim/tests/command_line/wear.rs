@@ -73,7 +73,7 @@ impl Product {
         let flash = MockFlash::new(geometry(self.word, self.page, self.pages.into()));
         let buffers = Slices::take(self.pages.into(), self.frame, &mut Heap).unwrap();
         let log = leak(buffers.into_log(flash, Owner::new(CLUSTER, id), Layout::new(self.pages, 1)).unwrap());
-        let mut config = Config::new(id, CLUSTER, NodeSet::first(3));
+        let mut config = Config { without_commissioning: true, ..Config::new(id, CLUSTER, NodeSet::first(3)) };
         config.snapshot_after = self.snapshot_after;
         config.time_stamps = self.has_time;
         let (link, clock) = (leak(Wire(id, queues.clone())), Uptime(|| NOW.get()));

@@ -14,6 +14,9 @@ function(add_image name)
 endfunction()
 
 add_image(count count.c)
+if(QUORING_TARGET MATCHES "-small$")
+  target_compile_definitions(count PRIVATE WITHOUT_DIGESTS)
+endif()
 add_image(sizes sizes.c)
 add_image(least least.c)
 

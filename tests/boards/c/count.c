@@ -9,6 +9,7 @@
 #include "quoring.h"
 #ifdef CRC_UNIT
 #include "quoring_stm32.h"
+#include "quoring_updates.h"
 #endif
 
 enum { NODES = 3, FRAME = 256, LOG_PAGES = 8, PAGE = 4096, REQUESTS = 4, QUEUE = 16 };
@@ -139,6 +140,10 @@ static quoring_config_t config_of(uint8_t id, const uint8_t *key)
         .frame = FRAME,
         .requests = REQUESTS,
         .key = key,
+        .without_commissioning = true,
+#ifdef WITHOUT_DIGESTS
+        .additions.digest_interval = QUORING_NO_DIGESTS,
+#endif
         .lease_drift_ppm = 1000,
         .random = 1u + id,
         .now_us = now_us,

@@ -52,6 +52,10 @@ class Battery:
 def a_new_cluster_leaves_the_contactor_open(battery: Battery) -> None:
     assert not battery.active_after(0.5)
     assert not battery.active_after(8 * ELECTION_TIMEOUT)
+    battery.boards[0].set_button(is_pressed=True)  # commissions the cluster
+    assert not battery.active_after(0.05)
+    battery.boards[0].set_button(is_pressed=False)
+    assert not battery.active_after(8 * ELECTION_TIMEOUT)
 
 
 def one_board_loses_power_and_another_closes_the_contactor(battery: Battery) -> None:

@@ -73,7 +73,7 @@ static void configure(uint8_t id, char **common, char **own)
     board->file = own[0];
     board->config = (quoring_config_t){
         .size = sizeof board->config, .cluster = number(common[1]), .frame = (uint16_t)number(common[2]),
-        .nodes = NODES, .id = id, .random = 1 + id, .now_us = now_us,
+        .nodes = NODES, .id = id, .random = 1 + id, .now_us = now_us, .without_commissioning = true,
         .flash = {.context = board, .page_size = number(own[1]), .word_size = number(own[2]),
                   .log_pages = (uint16_t)number(own[3]), .snapshot_pages = (uint16_t)number(own[4]),
                   .writes_in_order = number(own[5]),

@@ -84,7 +84,7 @@ static quoring_config_t configure(uint8_t id)
     quoring_app_t app = {.context = board, .apply = apply, .state = &board->sum, .state_size = sizeof board->sum};
     board->sum = 0;
     return (quoring_config_t){.size = sizeof config, .cluster = 1, .nodes = NODES, .id = id, .frame = 240,
-                              .lease_drift_ppm = 200, .app = app};
+                              .lease_drift_ppm = 200, .without_commissioning = true, .trusts_network = true, .app = app};
 }
 
 static uint64_t now_us(void *context) { return true_us; }

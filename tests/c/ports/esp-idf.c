@@ -352,6 +352,7 @@ static void open_port(quoring_config_t *config, quoring_can_t *can)
     assert(quoring_esp_twai(&(quoring_can_t){.bit_rate = 83333}, TX_PIN, 5, NULL) == QUORING_E_BUS);
     assert(quoring_esp_now(&(quoring_config_t){.frame = 256}) == QUORING_E_FRAME);
     assert((port.has_can ? quoring_esp_twai(can, TX_PIN, 5, NULL) : quoring_esp_now(config)) == QUORING_OK);
+    assert(config->link_needs_key == !port.has_can);
 }
 
 static void run_node(void *context) { bench_run(&port); }

@@ -151,6 +151,9 @@ int main(int count, char **words)
         .flash = {.page_size = PAGE, .word_size = 8, .log_pages = LOG_PAGES, .snapshot_pages = 1, .writes_in_order = true,
                   .read = flash_read, .write = flash_write, .erase = flash_erase},
         .app = {.apply = apply, .state = &state, .state_size = sizeof state},
+#if QUORING_VERSION >= 200
+        .without_commissioning = true,
+#endif
     };
     quoring_can_t can = {.option.size = sizeof can, .first_id = 0x680, .bit_rate = 500000, .keeps_order = true,
                          .send = can_send, .receive = can_receive};
@@ -161,7 +164,12 @@ int main(int count, char **words)
 #endif
     };
     quoring_versions_t versions = {.option.size = sizeof versions, .known = 1};
-    const quoring_digests_t digests = {.option.size = sizeof digests, .interval = 8};
+    const quoring_digests_t digests = {
+        .option.size = sizeof digests, .interval = 8,
+#if QUORING_VERSION >= 200
+        .only_reports = true,
+#endif
+    };
     const quoring_witness_option_t third = {.option.size = sizeof third, .id = 2};
     quoring_fram_t fram = {.size = sizeof cells, .transfer = fram_transfer};
     quoring_linux_file_t log;

@@ -121,7 +121,6 @@ int main(int count, char **words)
     quoring_add_can(&config, &first);
     (config.key ? quoring_add_second_sealed_can : quoring_add_second_can)(&config, &both_links, &second);
     result = quoring_start(&node, memory, sizeof memory, &config);
-    if (result == QUORING_OK) result = quoring_require_commission(node);
     if (result != QUORING_OK) return printf("refused %s\n", result == QUORING_E_OTHER_BOARD ? "other board" : quoring_text(result)) < 0;
     printf("started\n");
     fflush(stdout);

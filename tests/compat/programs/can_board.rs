@@ -172,7 +172,7 @@ fn main() {
     let executor = Executor::default();
     let clock = OnBoard::new(executor.clock(), chip.as_bytes(), random);
     let (id, cluster) = (NodeId::new(id.parse().unwrap()).unwrap(), ClusterId::derive(b"sum on CAN"));
-    let mut config = Config::new(id, cluster, NodeSet::first(3));
+    let mut config = Config { without_commissioning: true, ..Config::new(id, cluster, NodeSet::first(3)) };
     (config.election_timeout, config.heartbeat_interval) = (Duration::from_millis(200), Duration::from_millis(20));
     (config.snapshot_after, config.time_stamps, config.command_version) = (25, true, 2);
     config.lease_drift = Some(200);

@@ -1,7 +1,7 @@
 //! A `Service` inside tokio: `settings ID FOLDER PORT MACHINE`. It is compiled with both versions.
 //!
 //! It says `node ID` or `refused ...`. Then it answers each line: `NAME=VALUE`, `show`,
-//! `generations`, `job` (its term, or 0), `ready` and `hand over`.
+//! `generations`, `job` (its term, or 0), `ready`, `unencrypted` and `hand over`.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -66,6 +66,7 @@ async fn answer(service: Service<Settings>, line: String) -> String {
         "generations" => format!("{:?}", service.node().generations().as_bytes()),
         "job" => JOB.load(Relaxed).to_string(),
         "ready" => service.node().tolerates_failure().to_string(),
+        "unencrypted" => super::unencrypted_peers(service.node()).bits().to_string(),
         "hand over" => {
             service.hand_over().await;
             "done".into()

@@ -4,6 +4,11 @@ mod settings;
 
 use quoring_old as quoring;
 
+/// The release encrypts nothing.
+fn unencrypted_peers(_: quoring::Node<'_, quoring::service::ServicePlatform>) -> quoring::NodeSet {
+    quoring::NodeSet::first(3)
+}
+
 fn main() {
     settings::main();
 }

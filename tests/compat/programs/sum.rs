@@ -78,7 +78,11 @@ async fn run() -> Result<(), Box<dyn Error>> {
     let has = |option: &str| options.iter().any(|word| word == option);
     let address = |id: NodeId| SocketAddr::from(([127, 0, 0, 1], port + u16::from(id.get())));
 
-    let mut config = Config::new(id, ClusterId::derive(b"sum"), NodeSet::first(3));
+    let mut config = Config {
+        without_commissioning: true,
+        trusts_network: true,
+        ..Config::new(id, ClusterId::derive(b"sum"), NodeSet::first(3))
+    };
     config.election_timeout = Duration::from_millis(600);
     config.heartbeat_interval = Duration::from_millis(60);
     config.snapshot_after = 20;

@@ -1,14 +1,18 @@
 """Checks three nodes of `programs/settings.rs`, a `Service` on tokio.
 
     service.py stored STORED FOLDER PORT PROGRAM    starts them from STORED
-    service.py update STORED FOLDER PORT OLD NEW    updates them one by one from there, and one back
+    service.py update STORED FOLDER PORT OLD NEW    updates them one by one under load, and one back
     service.py make STORED FOLDER PORT PROGRAM      writes STORED
 """
 
+import itertools
 import json
 import shutil
 import sys
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 from cluster import Cluster, Node
@@ -74,16 +78,39 @@ def start_stored(stored: Path, folder: Path, port: int, program: str) -> None:
     hand_over(cluster)
 
 
+def has_unencrypted(cluster: Cluster, id: int, peers: int) -> bool:
+    return cluster.ask(id, "unencrypted") == str(peers)
+
+
 def update(stored: Path, folder: Path, port: int, old: str, new: str) -> None:
     cluster = open_stored(stored, folder, port, old)
-    before = "later"
-    for step, (id, program) in enumerate([(0, new), (1, new), (2, new), (1, old)]):
+    running = [old] * 3
+
+    def count(id: int, is_done: threading.Event) -> None:
+        """Each response is the value before, so it shows a lost or repeated command."""
+        while not is_done.is_set():
+            value = next(values)
+            cluster.ask(id, f"count={value}", str(value - 1) if value else "new")
+
+    values = itertools.count()
+    for id, program in (0, new), (1, new), (2, new), (1, old):
         settle(cluster)
-        cluster.nodes[id].kill()
-        cluster.start(program, id)
-        cluster.ask(id, f"name-2={step}", before)
-        before = str(step)
+        is_done = threading.Event()
+        with ThreadPoolExecutor(1) as load:
+            counted = load.submit(count, (id + 1) % 3, is_done)
+            try:
+                cluster.nodes[id].kill()
+                cluster.start(program, id)
+                cluster.ask(id, "show")
+            finally:
+                is_done.set()
+            counted.result(120)
+        running[id] = program
         hand_over(cluster)
+        in_clear = sum(1 << node for node in range(3) if running[node] == old)
+        for node in range(3):
+            if running[node] == new:
+                until(partial(has_unencrypted, cluster, node, in_clear), "only old nodes get messages in clear")
     for id in 0, 1:
         replace(cluster, id)
         assert state(cluster, id) == state(cluster, 2), f"node {id} has {state(cluster, id)}"

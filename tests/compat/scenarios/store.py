@@ -1,7 +1,7 @@
 """Checks the key-value store of `quoring serve`.
 
     store.py stored FOLDER PORT QUORING    starts it from the folders of 0.1.0 and 0.1.1
-    store.py update FOLDER PORT OLD NEW    updates its nodes one by one, and one back
+    store.py update FOLDER PORT OLD NEW    updates its nodes one by one under load, and one back
 """
 
 import atexit
@@ -11,10 +11,12 @@ import re
 import socket
 import subprocess
 import sys
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from hosts import until
 from rack import COMPAT
 
 # The folders that 0.1.0 and 0.1.1 have left.
@@ -29,6 +31,7 @@ class Store:
         self.folder = folder
         self.options = options
         self.port = port
+        self.token = "none"
         self.peers = ",".join(f"127.0.0.1:{port + id}" for id in range(3))
         self.nodes: dict[int, subprocess.Popen[bytes]] = {}
         folder.mkdir(parents=True)
@@ -49,6 +52,12 @@ class Store:
             with self.messages(id).open("a") as file:
                 self.nodes[id] = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=file, stderr=file)
             self.ask(id, "status")
+            # The last release has no token, and ignores one.
+            self.token = self.control(program, id, "token") or self.token
+
+    def control(self, program: str, id: int, *words: str) -> str:
+        command = [program, "control", str(id), "--dir", str(self.folder), *words]
+        return subprocess.run(command, capture_output=True, text=True, timeout=120, check=False).stdout.strip()
 
     def kill(self, id: int) -> None:
         self.nodes[id].kill()
@@ -65,8 +74,10 @@ class Store:
         """Returns the reply, or `retry` if there is none."""
         assert self.nodes[id].poll() is None, f"node {id} has ended: {self.messages(id).read_text()[-500:]}"
         with contextlib.suppress(OSError), self.connect(id) as link:
-            link.sendall(line.encode() + b"\n")
-            reply = link.makefile("rb").readline().decode()
+            link.sendall(f"auth {self.token}\n{line}\n".encode())
+            replies = link.makefile("rb")
+            replies.readline()
+            reply = replies.readline().decode()
             if reply.endswith("\n"):
                 return reply[:-1]
         return "retry"
@@ -133,20 +144,44 @@ def check_stored(folder: Path, port: int, quoring: str) -> None:
 
 
 def update(store: Store, old: str, new: str) -> None:
+    def shows_old_nodes() -> bool:
+        """Returns whether the new nodes encrypt their messages to all nodes but the old ones."""
+        expected = [id for id in range(3) if running[id] == old]
+        new_nodes = (id for id in range(3) if running[id] == new)
+        return all(json.loads(store.control(new, id, "status", "--json"))["unencrypted"] == expected for id in new_nodes)
+
+    def count(client: subprocess.Popen[str]) -> int:
+        """Lets a client add 1 again and again. Returns the last sum."""
+        assert client.stdin
+        assert client.stdout
+        visits = 5
+        while not is_done.is_set():
+            print("add visits 1", file=client.stdin, flush=True)
+            visits += 1
+            assert client.stdout.readline() == f"{visits}\n", "a command was lost or repeated"
+        return visits
+
     store.unpack(FIRST)
     store.start(old, 0, 1, 2)
-    visits = 5
-    for id, program in (0, new), (1, new), (2, new), (1, old):
-        store.kill(id)
-        store.start(program, id)
-        crowd(store)
-        session = store.open_session(0)
-        for number in range(1, 10):
-            visits += 1
-            store.expect(visits % 3, f"in {session} {number} add visits 1", f"ok {visits}")
-    client = [old, "client", "--peers", store.peers]
-    output = subprocess.check_output(client, input="add visits 1\nget visits\n", text=True, timeout=120)
-    assert f"value {visits + 1}" in output, f"the released client says: {output}"
+    running = [old] * 3
+    is_done = threading.Event()
+    command = [new, "client", "--peers", store.peers, "--dir", str(store.folder)]
+    client = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    atexit.register(client.kill)
+    with ThreadPoolExecutor(1) as load:
+        visits = load.submit(count, client)
+        try:
+            for id, program in (0, new), (1, new), (2, new), (1, old):
+                assert "is ready" in store.control(running[id], id, "ready"), f"node {id} cannot be spared"
+                store.kill(id)
+                store.start(program, id)
+                running[id] = program
+                crowd(store)
+                until(shows_old_nodes, "only old nodes get messages in clear")
+        finally:
+            is_done.set()
+        for id in range(3):
+            store.expect(id, "get visits", f"ok value {visits.result(120)}")
 
 
 if __name__ == "__main__":

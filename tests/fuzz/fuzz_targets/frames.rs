@@ -73,8 +73,13 @@ struct Log {
 fuzz_target!(|steps: Vec<Step<'_>>| {
     let crc = |_, _: &[u8]| 0;
     let id = NodeId::new(1).expect("an id below 32");
-    let config =
-        Config { crc, snapshot_after: 16, lease_drift: Some(100), ..Config::new(id, CLUSTER, NodeSet::first(3)) };
+    let config = Config {
+        crc,
+        snapshot_after: 16,
+        lease_drift: Some(100),
+        without_commissioning: true,
+        ..Config::new(id, CLUSTER, NodeSet::first(3))
+    };
     let mut storage = Storage::<64, 16>::new();
     let Handles { writer, flusher, applier, .. } = storage.split(Origin::default(), Checksum::new(CLUSTER.0, crc));
     let (mut place, mut peers, mut forward_buffer) = (Late::Empty, [Progress::EMPTY; 2], [0; 200]);

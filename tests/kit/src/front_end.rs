@@ -82,7 +82,6 @@ impl<const T: usize> Slot<T> {
 
     forward! { node:
         fn commission() -> Result<(), CommissionError>;
-        fn require_commission();
         fn set_application_timeout(timeout: Duration);
         fn set_fit_until(deadline: Instant);
         fn suspect_leader();

@@ -77,6 +77,8 @@ pub struct Slot<const T: usize> {
     /// The clock for its next start.
     pub clock: RefCell<OnBoard<BoardClock>>,
     pub processor: Processor,
+    /// The setting for the next start.
+    pub without_commissioning: Cell<bool>,
     setup: &'static Setup<T>,
     firmware: Cell<fn(&mut Config)>,
     memory: Cell<Memory<T>>,
@@ -97,6 +99,7 @@ impl<const T: usize> Slot<T> {
             id: node_id(number),
             store: Store::new(log(setup.log, setup.snapshot), clock(), number as u64 + 77),
             processor: Processor::default(),
+            without_commissioning: Cell::new(true),
             setup,
             firmware: Cell::new(|_| {}),
             memory: Cell::new(setup.memory),
@@ -132,6 +135,7 @@ impl<const T: usize> Slot<T> {
         self.kill();
         self.firmware.set(firmware);
         let mut config = Config::new(self.id, CLUSTER, NodeSet::first(self.setup.nodes as u32));
+        config.without_commissioning = self.without_commissioning.get();
         (self.setup.tune)(&mut config);
         firmware(&mut config);
         let transport = (self.setup.connect)(self.number);

@@ -12,6 +12,7 @@ pub struct Settings {
     /// Nodes that start with empty disks and may become members.
     pub spares: NodeSet,
     pub witness: Option<Id>,
+    pub without_commissioning: bool,
     /// The size of the ring buffers: units of 8 bytes, and slots.
     pub ring: (usize, usize),
     /// The size of the largest message in bytes.
@@ -45,6 +46,7 @@ pub const THREE: Settings = Settings {
     voters: NodeSet::first(3),
     spares: NodeSet::EMPTY,
     witness: None,
+    without_commissioning: true,
     ring: (1024, 256),
     message_size: 512,
     origin: Position::new(0),
@@ -81,6 +83,7 @@ impl Settings {
         Config {
             spares: self.spares,
             witness: self.witness.map(node),
+            without_commissioning: self.without_commissioning,
             lease_drift: self.lease_drift.filter(|_| !self.without_leases.contains(id)),
             capabilities: if self.without_capabilities.contains(id) { Capabilities::NONE } else { Capabilities::ALL },
             admit: self.admit,

@@ -11,7 +11,7 @@ impl Explorer {
     /// Follows a random schedule. Each phase of it has its own weights: some transitions are
     /// frequent, and others do not occur. A violation is a panic with a shortened schedule.
     pub fn walk(&mut self, seed: u64, steps: usize) -> Schedule<Self> {
-        let mut random = Random(seed);
+        let mut random = Random::new(seed);
         let first = random.pick(&self.first_states());
         let (mut state, mut schedule, phase) = (first, Vec::new(), 5 + random.place(20));
         for step in 0..steps {
@@ -125,5 +125,5 @@ fn weight(seed: u64, transition: Transition) -> u64 {
         Transition::Send(from, to, _, Fate::Arrives) => (32 + 8 * from + to, &WEIGHTS[..]),
         Transition::Late(_) => (5, &WEIGHTS[..]),
     };
-    Random(seed ^ u64::from(kind) << 32).pick(weights)
+    Random::new(seed ^ u64::from(kind) << 32).pick(weights)
 }

@@ -101,7 +101,10 @@ impl Setup {
     }
 
     pub fn config(self, node: usize) -> Config {
-        let mut config = Config::new(node_id(node), CLUSTER, NodeSet::first(self.nodes as u32));
+        let mut config = Config {
+            without_commissioning: true,
+            ..Config::new(node_id(node), CLUSTER, NodeSet::first(self.nodes as u32))
+        };
         config.lease_drift = self.lease.then_some(1000);
         config.seed = self.seed * 8 + node as u64;
         config.witness = self.has_witness.then_some(node_id(2));

@@ -14,7 +14,10 @@ fn listening(bus: &'static Rs485Bus, id: usize) -> Serial<NoopRawMutex, impl Rea
 }
 
 fn config_of(bus: &Rs485Bus, id: usize) -> Config {
-    let mut config = Config::new(node_id(id), CLUSTER, NodeSet::first(bus.transceivers.len() as u32));
+    let mut config = Config {
+        without_commissioning: true,
+        ..Config::new(node_id(id), CLUSTER, NodeSet::first(bus.transceivers.len() as u32))
+    };
     tune(&mut config, bus.baud);
     Config { seed: bus.seed, ..config }
 }

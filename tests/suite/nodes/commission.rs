@@ -3,7 +3,7 @@
 
 use crate::*;
 
-/// Whether the firmware calls `require_commission`.
+/// Whether the firmware sets `without_commissioning`.
 #[derive(Clone, Copy, PartialEq, Debug)]
 enum Firmware {
     BeginsByItself,
@@ -12,10 +12,8 @@ enum Firmware {
 
 impl Firmware {
     fn start(self, node: Member, settings: fn(&mut Config)) {
+        node.without_commissioning.set(self == Self::BeginsByItself);
         node.install(settings);
-        if self == Self::RequiresCommission {
-            node.require_commission();
-        }
     }
 
     fn start_blank(self, nodes: &[Member], settings: fn(&mut Config)) {
@@ -139,4 +137,17 @@ fn no_empty_cluster_begins_unnoticed_after_all_logs_were_lost() {
         firmware.assert_decides(&cluster);
         assert_eq!(is_driven(), firmware == Firmware::BeginsByItself);
     });
+}
+
+#[test]
+fn one_call_waits_for_all_nodes_and_commissions() {
+    let (cluster, firmware) = (Setup::new().build(), Firmware::RequiresCommission);
+    firmware.start_blank(&cluster[..2], |_| {});
+    let result = shared::<Cell<Option<Result<(), Halt>>>>();
+    cluster[0].reboot_with(async move |node, _| result.set(Some(node.wait_and_commission().await)));
+    sleep(ms(10_000));
+    assert_eq!(result.get(), None);
+    firmware.start(cluster[2], |_| {});
+    until(|| result.get() == Some(Ok(())));
+    assert!(cluster.leader().status().committed.0 > 0);
 }

@@ -1,4 +1,4 @@
-//! Nodes compare the state of their applications after each 100 entries.
+//! Nodes compare the state of their applications, here mostly after each 100 entries.
 
 use crate::*;
 
@@ -76,6 +76,42 @@ fn a_node_with_another_state_is_named_and_gets_the_state_of_the_others() {
             odd == leader
         });
         assert!(were_leaders.contains(&true) && were_leaders.contains(&false));
+    });
+}
+
+/// Starts a node with default settings, whose state the test can reach.
+fn start_by_default<const SIZE: usize>(node: Member) -> &'static Cell<bool> {
+    let flips = shared::<Cell<bool>>();
+    let initial = ByteState::new([1; SIZE], |_, _| Response::EMPTY);
+    let flip = move |state: &mut ByteState<SIZE>| state.bytes[0] ^= u8::from(flips.take());
+    node.set_plain_program(move |node| {
+        let (main_loop, mut state) = (node.main_loop(), initial);
+        Box::new(move || main_loop.poll(&mut state).inspect(|_| flip(&mut state)))
+    });
+    node.reboot_with(async move |_, mut committed| {
+        let mut state = initial;
+        while committed.update(&mut state).await.is_ok() {
+            flip(&mut state);
+        }
+    });
+    flips
+}
+
+#[test]
+fn by_default_a_node_with_a_flipped_bit_halts_also_while_the_log_is_idle() {
+    on_both_front_ends(|| {
+        for odd in 0..3 {
+            let cluster = Setup::new().start();
+            let flips = cluster.each(start_by_default::<8>);
+            commit(&cluster, 3);
+            sleep(ms(60_000));
+            assert_eq!(cluster.each(Slot::runs), [true; 3]);
+            flips[odd].set(true);
+            commit(&cluster, 1);
+            sleep(ms(12_000));
+            assert!(matches!(cluster[odd].halted(), Some(Halt::StateDiffers(_))), "node {odd}");
+            assert_eq!(cluster.iter().filter(|node| node.runs()).count(), 2);
+        }
     });
 }
 
@@ -182,4 +218,26 @@ fn a_digest_is_no_longer_due_after_the_next_step_has_begun() {
     });
     setup.start().leader().commit(b"one");
     assert_eq!(due.get(), 1);
+}
+
+#[test]
+fn a_shorter_state_refuses_a_snapshot_unless_it_would_lose_only_zeros() {
+    use quoring::plain::StateMachine;
+
+    let mut state = ByteState::new([0; 2], |_, _| Response::EMPTY);
+    assert!(StateMachine::restore(&mut state, 0, &[1, 2, 0, 0]).is_ok());
+    assert!(StateMachine::restore(&mut state, 0, &[1, 2, 0, 3]).is_err());
+    for (last, halt) in [(0, None), (1, Some(Halt::StateRefused))] {
+        let node = Setup::small().nodes(1).start()[0];
+        node.erase();
+        node.reboot_with(async move |_, mut committed| {
+            let mut longer = ByteState::new([7, 7, last], |_, _| Response::EMPTY);
+            while committed.update(&mut longer).await.is_ok() {}
+        });
+        until(|| node.leads());
+        (0..60).for_each(|_| _ = node.offer(&[1]).wait());
+        node.reboot_with(async move |_, mut committed| while committed.update(&mut { state }).await.is_ok() {});
+        sleep(ms(5000));
+        assert_eq!(node.halted(), halt);
+    }
 }

@@ -78,8 +78,12 @@ impl Board {
         let store = PagedLog::new(chip.clone(), Owner::new(CLUSTER, id), layout).unwrap();
         let link = leak(MemoryNetwork::<_, 1, 256, 8>::new()).endpoint(id).unwrap();
         let memory = leak(Resources::<Self, 512, 64, 1, 256>::new());
-        let config =
-            Config { snapshot_after: SNAPSHOT_AFTER, lease_drift, ..Config::new(id, CLUSTER, NodeSet::first(1)) };
+        let config = Config {
+            snapshot_after: SNAPSHOT_AFTER,
+            lease_drift,
+            without_commissioning: true,
+            ..Config::new(id, CLUSTER, NodeSet::first(1))
+        };
         // Erases take no virtual time, so this clock seems to stand still during each of them.
         let clock = OnBoard::new(executor.clock(), b"chip", 1).with_shortest_erase(Duration::from_millis(20));
         let (node, mut committed, runner) = block_on(quoring::new(config, store, link, clock, memory)).unwrap();

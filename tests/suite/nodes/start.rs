@@ -22,7 +22,7 @@ impl<S: LogStore> Platform for Board<S> {
 
 /// Returns the configuration of the only node of a cluster.
 fn config() -> Config {
-    Config::new(node_id(0), CLUSTER, NodeSet::first(1))
+    Config { without_commissioning: true, ..Config::new(node_id(0), CLUSTER, NodeSet::first(1)) }
 }
 
 type Memory<'m, S> = Resources<'m, Board<S>, 256, 64, 2, 256, 16>;
@@ -155,7 +155,7 @@ fn a_copy_of_the_flash_starts_on_another_board_only_after_a_start_without_a_uniq
 }
 
 #[test]
-fn a_copy_of_a_folder_does_not_start_on_another_machine() {
+fn a_copy_of_a_folder_starts_only_after_a_documented_move() {
     let root = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("copied-log-{}", std::process::id()));
     let size = FileSize { page: 8192, log_pages: 8, snapshot_pages: 1 };
     let open = |name| FileLog::<256>::open(root.join(name), CLUSTER, node_id(0), size).expect("a folder");
@@ -168,17 +168,29 @@ fn a_copy_of_a_folder_does_not_start_on_another_machine() {
         started.map(|(node, ..)| node.status().last.0)
     };
     assert_eq!(last(original, b"machine 1").unwrap(), 1);
-    for copy in ["backup", "clone"] {
-        fs::create_dir(root.join(copy)).unwrap();
-        for file in fs::read_dir(root.join("original")).unwrap().map(Result::unwrap) {
-            fs::copy(file.path(), root.join(copy).join(file.file_name())).unwrap();
+    let copy = |from: &str, to: &str| {
+        // Birth times come from a coarse clock.
+        std::thread::sleep(std::time::Duration::from_millis(30));
+        fs::create_dir_all(root.join(to)).unwrap();
+        for file in fs::read_dir(root.join(from)).unwrap().map(Result::unwrap) {
+            fs::copy(file.path(), root.join(to).join(file.file_name())).unwrap();
         }
-    }
-    assert_eq!(last(open("backup"), b"machine 1").unwrap(), 1);
-    let refused = last(open("clone"), b"machine 2");
-    let Err(StartError::Store(file::Error::OtherBoard(mark))) = refused else { panic!("{refused:?}") };
-    fs::remove_file(mark).unwrap();
-    assert_eq!(last(open("clone"), b"machine 2").unwrap(), 1);
+    };
+    let is_refused = |name| {
+        let opened = FileLog::<256>::open(root.join(name), CLUSTER, node_id(0), size);
+        matches!(opened, Err(file::Error::OtherBoard(mark)) if mark.ends_with("board"))
+    };
+    copy("original", "backup");
+    fs::rename(root.join("original"), root.join("renamed")).unwrap();
+    assert_eq!(last(open("renamed"), b"machine 1").unwrap(), 1);
+    let on_other_machine = last(open("renamed"), b"machine 2");
+    assert!(matches!(on_other_machine, Err(StartError::Store(file::Error::OtherBoard(_)))), "{on_other_machine:?}");
+    // The second copy overwrites the files that the node has written.
+    copy("backup", "renamed");
+    let has_birth_times = fs::metadata(&root).unwrap().created().is_ok();
+    assert_eq!([is_refused("backup"), is_refused("renamed")], [has_birth_times; 2]);
+    fs::remove_file(root.join("backup/board")).unwrap();
+    assert_eq!(last(open("backup"), b"machine 2").unwrap(), 1);
     fs::remove_dir_all(root).unwrap();
 }
 

@@ -146,6 +146,29 @@ fn a_witness_stops_if_its_medium_does_not_hold_the_vote() {
 }
 
 #[test]
+fn a_witness_refuses_the_log_of_a_node() {
+    use quoring::store::paged::{Layout, Owner, PagedLog};
+
+    for geometry in GEOMETRIES {
+        let mut flash = MockFlash::new(Geometry { page: 1024, pages: 6, ..geometry });
+        let (owner, layout) =
+            (Owner { cluster: CLUSTER, node: node_id(0) }, Layout { log_pages: 4, snapshot_pages: 1 });
+        let mut log = PagedLog::<_, 4, 32, 128>::new(&mut flash, owner, layout).unwrap();
+        log.format().wait().unwrap();
+        log.recover(&mut Recovery::new(CLUSTER, DEFAULT_CRC32C)).wait().unwrap();
+        log.append(&Bootstrap { id: 7, voters: NodeSet::first(3) }.records(CLUSTER, DEFAULT_CRC32C)).wait().unwrap();
+        let error = Witness::new(&config(), network()[2], &mut flash).wait().err();
+        assert_eq!(error, Some(WitnessError::NotBlank));
+    }
+}
+
+#[test]
+fn a_witness_refuses_flash_with_other_data() {
+    let mut flash = MockFlash::from_image(GEOMETRIES[0], &[7; 128]);
+    assert_eq!(Witness::new(&config(), network()[2], &mut flash).wait().err(), Some(WitnessError::NotBlank));
+}
+
+#[test]
 fn a_witness_with_a_wrong_configuration_or_medium_does_not_start() {
     let error = |config, pages| Witness::new(&config, network()[2], eeprom(pages)).wait().err();
     assert_eq!(error(Config { id: node_id(1), ..config() }, 2), Some(WitnessError::Config(ConfigError::Witness)));

@@ -4,17 +4,13 @@
 use quoring_core::{CommissionError, Wait};
 use quoring_tests::{Cluster, Id, Settings, THREE, node};
 
-/// Starts these nodes, and lets them require a commission.
 fn start(cluster: &mut Cluster, ids: impl IntoIterator<Item = Id>) {
-    for id in ids {
-        cluster.start(id);
-        cluster.call(id, |raft, _| raft.require_commission());
-    }
+    ids.into_iter().for_each(|id| cluster.start(id));
 }
 
 /// Returns blank nodes that have run for a long time.
 fn waiting(settings: Settings) -> Cluster {
-    let mut cluster = Cluster::new(settings);
+    let mut cluster = Cluster::new(Settings { without_commissioning: false, ..settings });
     cluster.play("erase-disk");
     let ids = Vec::from_iter(cluster.nodes.keys().copied());
     start(&mut cluster, ids);

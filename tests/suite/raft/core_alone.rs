@@ -368,7 +368,7 @@ impl Cluster {
 
     fn open(&mut self, node: usize) -> Result<Node, Halt> {
         let (id, seed) = (NodeId::new(node as u8).unwrap(), self.random.below(1 << 30) as u64);
-        let config = Config { seed, ..Config::new(id, CLUSTER, NODES) };
+        let config = Config { seed, without_commissioning: true, ..Config::new(id, CLUSTER, NODES) };
         let disk = std::mem::take(&mut self.disks[node]);
         let checker = Checker { history: self.history.clone(), ..Checker::default() };
         Engine::start(leak(Memory::new()), &config, (disk, Outbox::new(), checker), self.now)

@@ -124,17 +124,35 @@ fn a_fault_that_moves_with_the_output_does_not_chase_it_around() {
 }
 
 #[test]
-fn a_hanging_application_is_named_and_then_replaced_by_default() {
+fn a_hanging_application_is_named_and_replaced_after_three_timeouts_by_default() {
     let mut cluster = driven(LEASED);
     cluster.play("hold application 0; run 20000; propose 0 x; run 2900");
-    assert_eq!(waits_for(&mut cluster, 0), None);
+    assert_eq!((waits_for(&mut cluster, 0), active_node(&cluster)), (None, Some(0)));
     cluster.run(300);
     assert_eq!(waits_for(&mut cluster, 0), Some(Wait::Application));
-    assert_eq!(active_node(&cluster), Some(0));
-    cluster.run(9000);
+    cluster.run(1200);
     assert!(matches!(active_node(&cluster), Some(1 | 2)));
     cluster.play("release application 0");
     assert_eq!(waits_for(&mut cluster, 0), None);
+}
+
+#[test]
+fn a_snapshot_that_hangs_ends_the_lease_after_ten_seconds() {
+    let mut cluster = driven(LEASED);
+    cluster.call(0, |raft, _| raft.handle_snapshot_started());
+    cluster.play("hold application 0; propose 0 x; run 9900");
+    assert_eq!(active_node(&cluster), Some(0));
+    cluster.run(1500);
+    assert!(matches!(active_node(&cluster), Some(1 | 2)));
+}
+
+#[test]
+fn a_leader_whose_entry_does_not_commit_stops_driving() {
+    let mut cluster = driven(LEASED);
+    cluster.play("hold disk 1 2; propose 0 x; run 12000");
+    assert_eq!(active_node(&cluster), None);
+    cluster.play("release disk 1 2; run 5000");
+    assert!(active_node(&cluster).is_some());
 }
 
 #[test]
@@ -154,6 +172,7 @@ fn with_a_timeout_a_hanging_application_is_replaced_without_a_hole() {
 #[test]
 fn a_long_stall_of_all_applications_changes_nothing_by_default() {
     let mut cluster = driven(LEASED);
+    (0..3).for_each(|id| cluster.call(id, |raft, _| raft.handle_snapshot_started()));
     cluster.play("hold application 0 1 2; propose 0 x");
     assert_eq!(output_gap(&mut cluster, 9000), ms(0));
     cluster.play("release application 0 1 2; run 5000");

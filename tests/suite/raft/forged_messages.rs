@@ -169,7 +169,7 @@ fn forged_values_in_any_field_cause_no_panic_and_undo_nothing() {
 
 #[test]
 fn random_messages_cause_no_panic_and_undo_nothing() {
-    let mut random = Random(60);
+    let mut random = Random::new(60);
     for role in ROLES.into_iter().cycle().take(100) {
         let mut cluster = in_role(role);
         for _ in 0..1000 {

@@ -232,7 +232,7 @@ fn a_change_of_the_members_waits_for_space() {
 fn provisional_no_ops_lose_nothing_in_random_schedules() {
     let mut replaced = 0;
     for seed in 0..150 {
-        let mut random = Random(seed);
+        let mut random = Random::new(seed);
         let settings = CLUSTERS[[1, 2, 4, 5][seed as usize % 4]].0;
         let mut cluster = with_commands(Settings { seed, ..settings }, &[]);
         let ids = running(&cluster);

@@ -26,7 +26,7 @@ const DISTURBANCES: [Disturbance; 4] =
 /// Disturbs the lease holder 50 times. Messages take up to half a heartbeat interval, and clocks
 /// drift as far as leases allow. Returns the output gaps, and their causes.
 fn disturb(seed: u64, planted: Option<Planted>) -> Vec<(Disturbance, Duration)> {
-    let (mut random, drift) = (Random(seed), [0, 1_000, 50_000][seed as usize % 3]);
+    let (mut random, drift) = (Random::new(seed), [0, 1_000, 50_000][seed as usize % 3]);
     let mut cluster = Cluster::new(Settings { lease_drift: Some(drift), seed, planted, ..HASTY });
     (0..3).for_each(|id| cluster[id].drift = i64::from(drift) * random.pick(&[-1, 0, 1]));
     cluster.play("start");

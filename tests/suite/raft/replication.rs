@@ -28,7 +28,7 @@ fn log(id: Id, terms: impl Iterator<Item = u32>) -> String {
 #[test]
 fn the_commit_index_is_what_a_quorum_holds() {
     for (seed, voters) in (0..300).zip((2..8).cycle()) {
-        let (mut cluster, mut random) = (played(voters, 0, "hold disk 0; propose 0 x 12 times"), Random(seed));
+        let (mut cluster, mut random) = (played(voters, 0, "hold disk 0; propose 0 x 12 times"), Random::new(seed));
         let (mut held, now) = (vec![1_u64; voters as usize], cluster.now);
         for step in 0..40 {
             let id = random.place(held.len());

@@ -88,7 +88,10 @@ impl TestNode {
         let entries = (2..=STORED).flat_map(|index| record(Kind::NoOp, 1, index, &[]));
         store.write(&Vec::from_iter(bootstrap.into_iter().chain(entries)));
         let resources = leak(Resources::<TestPlatform, 128, 64, 2, MESSAGE>::new());
-        let (config, transport) = (Config::new(node(0), CLUSTER, THREE.voters), network.endpoint(node(0)).unwrap());
+        let (config, transport) = (
+            Config { without_commissioning: true, ..Config::new(node(0), CLUSTER, THREE.voters) },
+            network.endpoint(node(0)).unwrap(),
+        );
         let started = block_on(quoring::new(config, store.clone(), transport, PreemptingClock(clock()), resources));
         let (node, mut committed, runner) = started.unwrap_or_else(|error| panic!("{error}"));
         let Tasks { log_writer, replicators: [first, second], receiver, ticker } = runner.split();

@@ -10,7 +10,7 @@ const CASES_PER_SEED: u64 = 100;
 
 /// Returns a cluster whose clocks drift as far as leases allow. It may have a witness.
 fn cluster(seed: u64, planted: Option<Planted>) -> TimedCluster {
-    let mut random = Random(seed);
+    let mut random = Random::new(seed);
     let (nodes, witness) = random.pick(&[(3, None), (3, None), (3, Some(2)), (3, Some(2)), (5, Some(4))]);
     let drift = random.pick(&[0, 1_000, 50_000]);
     let mut cluster = Cluster::new(Settings {

@@ -387,7 +387,7 @@ fn unknown_flags_and_outcomes_are_refused_and_reserved_fields_are_ignored() {
 
 #[test]
 fn random_bytes_cause_no_panic() {
-    let mut random = Random(1);
+    let mut random = Random::new(1);
     for round in 0..100_000_u32 {
         let mut bytes: Vec<u8> = (0..random.below(120)).map(|_| random.word() as u8).collect();
         // Half of the messages are valid up to the checksum.

@@ -51,7 +51,7 @@ struct FaultSchedule {
 /// Injects faults into five nodes, of which two or three vote at first. Repairs everything and
 /// waits until a node holds the lease, several times. Returns what went wrong, with the schedule.
 fn failure(seed: u64, planted: Option<Planted>) -> Option<String> {
-    let mut random = Random(seed);
+    let mut random = Random::new(seed);
     let voters = NodeSet::first(random.pick(&[2, 3]));
     let spares = NodeSet::first(5).difference(voters);
     let settings = Settings { voters, spares, seed, planted, ..HASTY };

@@ -9,7 +9,7 @@ use quoring_tests::{Cluster, Id, Random, Settings, catch, ms};
 /// The timer of each node keeps the last end of its lease, also after the node has given up the
 /// lease or lost power.
 fn change_at_random(seed: u64, planted: Option<Planted>) {
-    let mut random = Random(seed);
+    let mut random = Random::new(seed);
     let (nodes, witness) = random.pick(&[(3, None), (3, Some(2)), (5, None), (5, Some(4))]);
     let mut cluster =
         Cluster::started(Settings { lease_drift: Some(0), witness, seed, planted, ..Settings::of(nodes, 0) });

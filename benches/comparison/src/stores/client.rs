@@ -13,7 +13,7 @@ use crate::servers::Store;
 pub(crate) struct Client {
     pub(crate) connection: Connection,
     pub(crate) key: String,
-    /// The session, in which `key_value` executes each write exactly once.
+    /// The session, in which `quoring serve` executes each write exactly once.
     session: String,
     commands: u64,
     /// The number of values that the key has had.
@@ -73,7 +73,7 @@ impl Client {
     }
 }
 
-/// A connection to `key_value`, etcd or the store of openraft.
+/// A connection to `quoring serve`, etcd or the store of openraft.
 pub(crate) enum Connection {
     Lines(BufReader<TcpStream>),
     Grpc(Channel),
@@ -85,7 +85,11 @@ impl Connection {
         let socket = TcpStream::connect(address).await?;
         socket.set_nodelay(true)?;
         Ok(match store {
-            Store::KeyValue => Self::Lines(BufReader::new(socket)),
+            Store::KeyValue => {
+                let mut connection = Self::Lines(BufReader::new(socket));
+                connection.line(&format!("auth {}", crate::servers::TOKEN)).await?;
+                connection
+            }
             Store::Etcd | Store::EtcdOneConnection => Self::Grpc(Channel::open(socket).await?),
             Store::Openraft => Self::Http(BufReader::new(socket)),
         })

@@ -1,4 +1,4 @@
-//! Compares three `key_value` processes with three of etcd, and three of the example store of
+//! Compares three `quoring serve` processes with three of etcd, and three of the example store of
 //! openraft, as their clients see them. `benches/stores.sh` builds and starts it.
 
 mod client;
@@ -36,7 +36,7 @@ const FIGURES: [&str; 11] = [
 ];
 
 fn main() -> Result<()> {
-    let mut stores = vec![(Store::KeyValue, "key_value".into()), (Store::Etcd, PathBuf::from("etcd"))];
+    let mut stores = vec![(Store::KeyValue, "quoring".into()), (Store::Etcd, PathBuf::from("etcd"))];
     let (mut folder, mut rounds) = (PathBuf::from("/var/tmp"), 5);
     let mut arguments = std::env::args().skip(1).filter(|argument| argument != "--write");
     while let Some(option) = arguments.next() {

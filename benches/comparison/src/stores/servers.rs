@@ -11,6 +11,10 @@ use tokio::time::sleep;
 
 use crate::client::Connection;
 
+/// The key of `quoring serve`, and the token that it derives from that.
+const KEY: &str = "the benchmark's key is no secret";
+pub(crate) const TOKEN: &str = "@TOKEN@";
+
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Store {
     KeyValue,
@@ -25,7 +29,7 @@ impl Store {
     pub(crate) fn title(self, program: &Path) -> Result<String> {
         let version = || Command::new(program).arg("--version").output().context("etcd does not start");
         Ok(match self {
-            Self::KeyValue => "`key_value`".into(),
+            Self::KeyValue => "`quoring serve`".into(),
             Self::Etcd => String::from_utf8(version()?.stdout)?.replace(" Version:", "").lines().take(1).collect(),
             Self::EtcdOneConnection => "etcd, one connection".into(),
             Self::Openraft => "openraft (no disk)".into(),
@@ -37,7 +41,10 @@ impl Store {
         let (client, peer) = (clients[id], peers[id]);
         match self {
             Self::KeyValue => {
-                format!("--id {id} --dir {id} --key key --timeout 1000 --peers {}", list(clients, |_, at| at))
+                format!(
+                    "serve {id} --dir . --without-commissioning --timeout 1000 --peers {}",
+                    list(clients, |_, at| at)
+                )
             }
             Self::Etcd | Self::EtcdOneConnection => format!(
                 "--name {id} --data-dir {id} --heartbeat-interval 100 --election-timeout 1000 \
@@ -64,6 +71,7 @@ impl Servers {
         let (clients, peers) = addresses.split_at(3);
         let folder = parent.join(format!("quoring-stores-{}", process::id()));
         fs::create_dir(&folder).with_context(|| folder.display().to_string())?;
+        fs::write(folder.join("cluster.key"), KEY)?;
         let mut servers = Self { store, nodes: Vec::new(), folder };
         // The processes run in another folder. A bare name is looked up in `PATH`.
         let program = if program.components().count() > 1 { std::path::absolute(program)? } else { program.into() };

@@ -1,14 +1,15 @@
 //! Health (`Fitness`): whether a node's application works well enough to drive outputs.
 //!
-//! The control loop renews a deadline with `set_fit_until`. A node is *unhealthy* after
-//! that deadline, and while its application hangs. Its output lease then ends, but it still votes
-//! and stores entries.
+//! The control loop renews a deadline with `set_fit_until`. A node is *unhealthy* after that
+//! deadline, while its application hangs, and while it is blocked: see `command_flow.rs`. Its
+//! output lease then ends, but it still votes and stores entries.
 //!
 //! A node is *behind* until its application has replayed the log after a start, and while applying
 //! the committed entries takes more than a heartbeat interval, as when it saves a snapshot. It
 //! could not take over immediately, so it reports to its leader that it is unhealthy. An active
 //! node that is behind stays active.
 
+use super::command_flow::SNAPSHOT_TIME;
 use crate::base::capabilities::Capabilities;
 use crate::base::types::{Duration, Instant, LogIndex};
 use crate::config::Config;
@@ -17,11 +18,9 @@ use crate::raft::replication::progress::Progress;
 use crate::report::changes::Changes;
 use crate::report::event::Role;
 
-/// After this many election timeouts, a node reports that it waits for its application.
+/// After this many election timeouts, a node reports that it waits for its application. With
+/// leases, it is unhealthy after this many commit times, unless the program sets another timeout.
 const NORMAL_STALL: u32 = 3;
-/// With leases, a node is unhealthy after its application has applied nothing for this time, unless
-/// the program sets another timeout. It is long, because saving a snapshot can take seconds.
-const APPLICATION_TIMEOUT: Duration = Duration::from_millis(10_000);
 
 const NO_TIMEOUT: Duration = Duration(u64::MAX);
 const NEVER: Instant = Instant(u64::MAX);
@@ -35,6 +34,10 @@ pub(super) struct Fitness {
     is_behind: bool,
     /// Whether the node uses leases, or the program has reported its health.
     is_used: bool,
+    /// Whether the application is saving a snapshot.
+    is_saving: bool,
+    /// Whether the timeout is the default, which is longer during a snapshot.
+    has_default_timeout: bool,
     /// The low half of the last applied index at the last check.
     applied: u32,
     /// The time of the first check that found the application stalled with an entry to apply;
@@ -51,14 +54,17 @@ pub(super) struct Fitness {
 
 impl Fitness {
     /// Returns the health of a node that starts with a log up to `last`.
-    pub(super) const fn new(config: &Config, last: LogIndex) -> Self {
+    pub(super) fn new(config: &Config, last: LogIndex) -> Self {
+        let timeout = config.commit_time().times(NORMAL_STALL);
         Self {
             is_fit: true,
             is_behind: config.lease_drift.is_some() && last.0 > 0,
             is_used: config.lease_drift.is_some(),
+            is_saving: false,
+            has_default_timeout: true,
             applied: 0,
             stalled_since: NEVER,
-            application_timeout: if config.lease_drift.is_some() { APPLICATION_TIMEOUT } else { NO_TIMEOUT },
+            application_timeout: if config.lease_drift.is_some() { timeout } else { NO_TIMEOUT },
             goal: last,
             goal_deadline: Instant(0),
             until: NEVER,
@@ -83,12 +89,29 @@ impl Raft<'_> {
     }
 
     /// Marks this node as unhealthy while its application has had an entry to apply for longer than
-    /// `timeout`. With leases, the default is ten seconds.
+    /// `timeout`. With leases, the default is three election timeouts and at least 600 ms, or ten
+    /// seconds during a snapshot.
     pub fn set_application_timeout(&mut self, timeout: Duration) {
         self.state.output.fitness.application_timeout = timeout;
+        self.state.output.fitness.has_default_timeout = false;
         if timeout != NO_TIMEOUT {
             self.use_fitness();
         }
+    }
+
+    /// Records that the application has started to save a snapshot, and applies nothing until it
+    /// has saved or declined it.
+    pub const fn handle_snapshot_started(&mut self) {
+        self.state.output.fitness.is_saving = true;
+    }
+
+    /// Restarts the default timeout, because the application has saved or declined a snapshot.
+    pub(crate) const fn end_snapshot_stall(&mut self) {
+        let fitness = &mut self.state.output.fitness;
+        if fitness.is_saving && fitness.has_default_timeout {
+            fitness.stalled_since = NEVER;
+        }
+        fitness.is_saving = false;
     }
 
     /// Returns whether the program has set a deadline for its outputs, but leases are disabled.
@@ -119,6 +142,7 @@ impl Raft<'_> {
     pub(crate) fn check_fitness(&mut self) {
         let (now, applied, last) = (self.now, self.applied(), self.last());
         let applicable = self.committed().min(self.state.durable);
+        self.check_command_flow();
         let fitness = &mut self.state.output.fitness;
         if applied >= applicable {
             fitness.stalled_since = NEVER;
@@ -130,7 +154,8 @@ impl Raft<'_> {
         if applied >= fitness.goal.min(last) {
             (fitness.goal, fitness.goal_deadline) = (applicable, now + self.config.heartbeat_interval);
         }
-        let is_fit = now < fitness.until && now < fitness.stalled_since + fitness.application_timeout;
+        let is_fit = now < fitness.until && !self.is_blocked() && !self.application_hangs();
+        let fitness = &mut self.state.output.fitness;
         let is_behind = now >= fitness.goal_deadline && self.config.lease_drift.is_some();
         let has_lapsed = fitness.is_fit && !is_fit && self.state.role == Role::Leader;
         if (fitness.is_fit, fitness.is_behind) != (is_fit, is_behind) {
@@ -142,6 +167,15 @@ impl Raft<'_> {
             self.note_lapse();
         }
         self.check_penalty();
+    }
+
+    /// Returns whether the application has had an entry to apply for longer than its timeout.
+    fn application_hangs(&self) -> bool {
+        let Fitness { stalled_since, application_timeout, is_saving, has_default_timeout, .. } =
+            self.state.output.fitness;
+        let copies_snapshot = || is_saving || self.covered().index > self.applied();
+        self.now >= stalled_since + application_timeout
+            && (self.now >= stalled_since + SNAPSHOT_TIME || !has_default_timeout || !copies_snapshot())
     }
 
     /// Returns whether a leader starts a round in each tick, to extend its lease or to learn which

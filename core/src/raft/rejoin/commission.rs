@@ -2,8 +2,8 @@
 //! start from the loss of all logs, or from a second board in place of the only one with a log.
 //!
 //! No blank board votes without a bootstrap id, and only the lowest voter with a log chooses one:
-//! see `new_cluster.rs`. With commissioning, it does so during the operator's call, not
-//! automatically. The call is not stored, so it cannot start a later cluster.
+//! see `new_cluster.rs`. It does so during the operator's call, unless the configuration opts out.
+//! The call is not stored, so it cannot start a later cluster.
 
 use crate::base::types::{Instant, NodeId};
 use crate::raft::Raft;
@@ -12,12 +12,6 @@ use crate::report::event::Role;
 use crate::wire::Recover;
 
 impl Raft<'_> {
-    /// Lets blank nodes start a new cluster only after [`commission`](Self::commission). Call it on
-    /// all nodes, right after [`open`](Self::open). It has no effect on a node with a log.
-    pub const fn require_commission(&mut self) {
-        self.state.joining.needs_commission = true;
-    }
-
     /// Starts a new cluster, if this node reports [`Wait::Commission`](crate::Wait::Commission)
     /// with its own id.
     ///
@@ -41,7 +35,7 @@ impl Raft<'_> {
     /// nothing else is missing.
     pub(super) fn node_to_commission(&self) -> Option<NodeId> {
         let is_due =
-            self.state.joining.needs_commission && self.state.envelope.bootstrap_id == 0 && self.has_asked_all();
+            !self.config.without_commissioning && self.state.envelope.bootstrap_id == 0 && self.has_asked_all();
         self.lowest_voter().filter(|_| is_due)
     }
 
@@ -49,6 +43,6 @@ impl Raft<'_> {
     /// start. Commissioning needs a response to this node: a request may come from a cluster that
     /// was lost since.
     pub(super) const fn shows_commission(&self, state: &Recover) -> bool {
-        !self.state.joining.needs_commission || state.nonce == self.state.recovering.nonce
+        self.config.without_commissioning || state.nonce == self.state.recovering.nonce
     }
 }

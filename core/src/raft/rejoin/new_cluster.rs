@@ -49,7 +49,7 @@ impl Raft<'_> {
         }
         if self.state.envelope.bootstrap_id == 0
             && self.lowest_voter() == Some(self.config.id)
-            && !self.state.joining.needs_commission
+            && self.config.without_commissioning
         {
             self.choose_bootstrap_id();
         }

@@ -5,14 +5,17 @@
 //!   follower                                     leader
 //!   StateDigest(entry, its digest)         -->   compares the digests of all nodes
 //!                                          <--   StateDigest(entry, the digest of the majority)
-//!   differs: it starts again without its log, if the application allows that
+//!   differs: it halts, unless the application opts out
 //! ```
+//!
+//! The next such entry may be months away. So a leader whose log is idle also asks its application
+//! for a digest at intervals, and then the other nodes: with a `StateDigest` for entry 0.
 //!
 //! A lost message costs only one comparison. Nodes without this feature ignore them.
 
 use super::digests::Digests;
 use crate::base::node_set::NodeSet;
-use crate::base::types::{LogIndex, NodeId};
+use crate::base::types::{Duration, Instant, LogIndex, NodeId};
 use crate::raft::Raft;
 use crate::report::changes::Changes;
 use crate::report::event::{Event, Role, count};
@@ -21,18 +24,33 @@ use crate::wire::{FrameError, StateDigest};
 
 /// How many times in a term a leader tells nodes that their state differs.
 const MAX_TOLD: u8 = 3;
+/// The time between two comparisons while the log is idle. On a slow link it is longer.
+const IDLE_INTERVAL: Duration = Duration::from_millis(10_000);
+const IDLE_TIMEOUTS: u32 = 10;
+/// A leader's request for digests. No node has a digest of this entry.
+const REQUEST: StateDigest = StateDigest { index: LogIndex::ZERO, value: 0 };
 
 impl Raft<'_> {
     /// Handles a digest of this node's application. All nodes must compute one after the same
-    /// entries.
+    /// entries, and when the node [wants one](Self::wants_digest).
     pub fn handle_digest(&mut self, digest: StateDigest) {
         self.state.digests.own = digest;
         self.state.digests.expected = None;
+        let is_idle = core::mem::take(&mut self.state.digests.is_wanted);
         if self.state.role == Role::Leader {
+            if is_idle {
+                self.request_digests();
+            }
             self.compare_digest(self.config.id, digest);
         } else if let Some(leader) = self.state.leader {
             self.schedule_digest(leader);
         }
+    }
+
+    /// Returns whether the application should report a digest of its present state, because the
+    /// log is idle. It may ignore that, as for a large state.
+    pub const fn wants_digest(&self) -> bool {
+        self.state.digests.is_wanted
     }
 
     /// Returns the nodes whose application state differs from the majority's. Only a leader knows
@@ -51,7 +69,31 @@ impl Raft<'_> {
 
     /// Forgets the digests of others, when this node starts to lead.
     pub(crate) fn reset_digests(&mut self) {
-        self.state.digests.restart();
+        self.state.digests.restart(self.next_idle_comparison());
+    }
+
+    /// Starts a comparison on a leader whose log is idle, if one is due.
+    pub(crate) fn tick_digests(&mut self) {
+        if self.now >= self.state.digests.idle_due && self.applied() == self.last() {
+            self.state.digests.idle_due = self.next_idle_comparison();
+            self.want_digest();
+        }
+    }
+
+    fn next_idle_comparison(&self) -> Instant {
+        self.now + IDLE_INTERVAL.max(self.config.election_timeout.times(IDLE_TIMEOUTS))
+    }
+
+    const fn want_digest(&mut self) {
+        self.state.digests.is_wanted = true;
+        self.state.changes.add(Changes::DIGEST);
+    }
+
+    fn request_digests(&mut self) {
+        self.state.digests.expected = Some(REQUEST);
+        for peer in self.config.without_witness(self.members().all()).without(self.config.id).iter() {
+            self.schedule_digest(peer);
+        }
     }
 
     /// Returns whether a digest waits to be sent to this peer.
@@ -59,14 +101,16 @@ impl Raft<'_> {
         self.state.digests.unsent.contains(peer)
     }
 
-    /// Handles a digest: that of a follower, or that of the majority from the leader.
+    /// Handles a follower's digest; or from the leader, a request or the majority's digest.
     pub(crate) fn handle_digest_message(&mut self, bytes: &[u8]) -> Result<Handled, FrameError> {
         let digest = self.decode(bytes, StateDigest::decode)?;
         match self.sender(bytes)? {
             Some((_, term)) if term != self.state.hard.term => count(&mut self.refusals.stale_term),
             Some((from, _)) if self.state.role == Role::Leader => self.compare_digest(from, digest),
-            Some((from, _)) if self.state.leader == Some(from) => self.note_difference(digest),
-            _ => {}
+            Some((from, _)) if self.state.leader != Some(from) => {}
+            Some(_) if digest == REQUEST => self.want_digest(),
+            Some(_) => self.note_difference(digest),
+            None => {}
         }
         Ok(Handled::Done)
     }
@@ -128,8 +172,7 @@ impl Raft<'_> {
     /// Records the majority's digest, from which that of this node may differ.
     fn note_difference(&mut self, expected: StateDigest) {
         self.state.digests.expected = Some(expected);
-        // The task of the application asks whether the state differs.
-        self.state.changes.add(Changes::COMMITTED);
+        self.state.changes.add(Changes::DIGEST);
     }
 
     pub(crate) fn schedule_digest(&mut self, to: NodeId) {
@@ -157,7 +200,7 @@ mod tests {
         raft.handle_digest(StateDigest { index: LogIndex(index), value: values[0] });
         (1..3).for_each(|from| receive(raft, from, 2, (index, values[usize::from(from)])));
         let changes = raft.take_changes();
-        let own = raft.state_differs().filter(|_| changes.has(Changes::COMMITTED)).map(|_| id(0));
+        let own = raft.state_differs().filter(|_| changes.has(Changes::DIGEST)).map(|_| id(0));
         own.or(changes.peers.iter().find(|peer| raft.poll_digest(*peer, &mut [0; MESSAGE]).is_some())).map(NodeId::get)
     }
 
@@ -178,6 +221,17 @@ mod tests {
             change(raft);
             assert_eq!(raft.different_states(), NodeSet::EMPTY);
         }
+    }
+
+    #[test]
+    fn a_follower_computes_a_digest_only_for_its_leader() {
+        let raft = follower(2);
+        receive(raft, 2, 2, (0, 0));
+        assert!(!raft.wants_digest());
+        receive(raft, 1, 2, (0, 0));
+        assert!(raft.wants_digest() && raft.take_changes().has(Changes::DIGEST));
+        raft.handle_digest(StateDigest { index: LogIndex(5), value: 7 });
+        assert!(!raft.wants_digest() && raft.has_digest_for(id(1)));
     }
 
     #[test]

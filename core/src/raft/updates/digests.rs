@@ -1,7 +1,7 @@
 //! The digests of the application state that a leader has received.
 
 use crate::base::node_set::NodeSet;
-use crate::base::types::{LogIndex, NodeId};
+use crate::base::types::{Instant, LogIndex, NodeId};
 use crate::wire::StateDigest;
 
 /// For how many entries the digests are kept. A slow node reports later than the others.
@@ -13,7 +13,7 @@ pub(crate) struct Digests {
     /// The last digest of this node.
     pub(super) own: StateDigest,
     /// The majority's digest that this node's state differs from, or that a leader tells the nodes
-    /// that differ.
+    /// that differ; or a leader's request for digests.
     pub(super) expected: Option<StateDigest>,
     /// The nodes that must still get a digest.
     pub(super) unsent: NodeSet,
@@ -21,6 +21,10 @@ pub(crate) struct Digests {
     pub(super) different: NodeSet,
     /// How many times this leader has told a node so.
     pub(super) told: u8,
+    /// Whether the application should report a digest of its idle state.
+    pub(super) is_wanted: bool,
+    /// When this leader next compares the states of an idle cluster.
+    pub(super) idle_due: Instant,
     comparisons: [Comparison; ENTRIES],
 }
 
@@ -43,8 +47,8 @@ pub(crate) struct Group {
 
 impl Digests {
     /// Forgets all but the digest of this node.
-    pub(super) fn restart(&mut self) {
-        *self = Self { own: self.own, ..Self::default() };
+    pub(super) fn restart(&mut self, idle_due: Instant) {
+        *self = Self { own: self.own, idle_due, ..Self::default() };
     }
 
     /// Adds the digest of a node. Returns all digests after the same entry, or `None` if the entry

@@ -10,6 +10,8 @@ pub(crate) struct Digests {}
 impl Raft<'_> {
     pub(crate) const fn reset_digests(&mut self) {}
 
+    pub(crate) const fn tick_digests(&mut self) {}
+
     pub(crate) const fn has_digest_for(&self, _peer: NodeId) -> bool {
         false
     }

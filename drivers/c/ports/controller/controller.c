@@ -145,6 +145,7 @@ int quoring_controller_open_with(int (*start)(quoring_t **, void *, size_t, cons
     /* A configuration that has survived a reset has this hook already. */
     if (config->additions.idle != idle) qctl.earlier_idle = config->additions.idle;
     quoring_add_hooks(config, &hooks);
+    config->without_commissioning = qctl.binding.tables.omits_service;
     program->start = start;
     program->control = control;
     program->board = board;

@@ -261,7 +261,7 @@ int quoring_add_command_fifo(int (*add_filter)(uint8_t bus, uint32_t id, uint8_t
 
 /* `health_id` is a multiple of 16. Maintenance uses the 16 identifiers from there up, and the 16
  * below. `flags` is 0 or QUORING_CAN_EXTENDED. All nodes must be voters. With a witness, `cluster`
- * must be set and there is no rescue. The controller does not open without this call. */
+ * must be set. The controller does not open without this call. */
 void quoring_add_service(uint32_t health_id, uint8_t flags);
 
 /* Lets the controller open without maintenance, as for a cluster with learners. Blank boards then

@@ -55,5 +55,6 @@ int quoring_esp_now(quoring_config_t *config)
     esp_err_t error = esp_now_add_peer(&everybody);
     if (error != ESP_OK && error != ESP_ERR_ESPNOW_EXIST) return QUORING_E_BUS;
     config->link = (quoring_link_t){.send = send_message, .receive = receive_message};
+    config->link_needs_key = true;
     return QUORING_OK;
 }

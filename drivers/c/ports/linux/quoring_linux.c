@@ -116,6 +116,9 @@ static const char *prepare_file(int fd, const char *path, off_t size)
     errno = ftruncate(fd, size) ? errno : posix_fallocate(fd, 0, size);
     /* The last writes of a killed node may still be in the cache. */
     if (errno || fsync(fd)) return "the log cannot be written: check the disk and its free space";
+    /* After a failed sync, the cache still shows data that the disk lacks. So read the disk. */
+    errno = posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    if (errno) return "the log's cache cannot be dropped: put the log on a local disk";
     return sync_folder(path);
 }
 
@@ -180,6 +183,7 @@ const char *quoring_linux_udp_open(quoring_linux_udp_t *udp, quoring_config_t *c
     }
     *udp = opened;
     config->link = (quoring_link_t){.context = udp, .send = send_datagram, .receive = receive_datagram};
+    config->link_needs_key = true;
     return NULL;
 }
 

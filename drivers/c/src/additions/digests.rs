@@ -18,7 +18,7 @@ pub const NO_DIGESTS: u32 = u32::MAX;
 #[repr(C)]
 pub struct RawDigests {
     pub interval: u32,
-    pub halts: u8,
+    pub only_reports: u8,
 }
 
 pub fn add(config: Extensible, digests: In<Addition<RawDigests>>) -> Result<(), Code> {
@@ -26,19 +26,19 @@ pub fn add(config: Extensible, digests: In<Addition<RawDigests>>) -> Result<(), 
         let digests = digests.get()?;
         require(cfg!(feature = "digests") || digests.interval == NO_DIGESTS, Code::E_FEATURE)?;
         additions.digest_interval = if digests.interval == 0 { DEFAULT_INTERVAL } else { digests.interval };
-        additions.halts_on_difference = digests.halts;
+        additions.only_reports_difference = digests.only_reports;
         Ok(())
     })
 }
 
-/// Lets a node that has just started compare its state.
+/// Applies the addition to a node that has just started.
 #[cfg(feature = "digests")]
 pub const fn begin(node: &mut crate::node::Node, config: &crate::config::RawConfig) {
-    let interval = match config.additions.digest_interval {
-        0 if config.app.state_size() > 0 => DEFAULT_INTERVAL,
-        0 | NO_DIGESTS => return,
-        interval => interval,
-    };
-    let halts = config.additions.halts_on_difference != 0;
-    node.compare_states(interval, if halts { OnDifference::Halt } else { OnDifference::Report });
+    let only_reports = config.additions.only_reports_difference != 0;
+    let on_difference = if only_reports { OnDifference::Report } else { OnDifference::Halt };
+    match config.additions.digest_interval {
+        0 => {}
+        NO_DIGESTS => node.compare_states(0, on_difference),
+        interval => node.compare_states(interval, on_difference),
+    }
 }

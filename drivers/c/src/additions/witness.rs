@@ -135,6 +135,7 @@ impl From<WitnessError<FlashFailed>> for Code {
         match error {
             WitnessError::Config(_) => Self::E_WITNESS,
             WitnessError::NoRandomness => Self::E_RANDOM,
+            WitnessError::NotBlank => Self::E_NOT_BLANK,
             WitnessError::DuplicateId => Self::E_DUPLICATE_ID,
             WitnessError::Clock => Self::E_CLOCK,
             WitnessError::Defect(Defect::WriteProtected) => Self::E_PROTECTED,

@@ -68,8 +68,8 @@ pub enum Error {
         /// The error.
         error: paged::Error<IoError>,
     },
-    /// This file names another machine as the owner of the log. If the folder is a copy, start with
-    /// an empty one. If it was moved here, delete the file.
+    /// This file shows that the log is from another machine, or was copied. If the folder is a
+    /// backup or a clone, start with an empty one. If it was moved here, delete the file.
     OtherBoard(Arc<Path>),
 }
 
@@ -112,7 +112,11 @@ impl fmt::Display for Error {
                 write!(f, "{} has {found} bytes instead of {expected}: check its disk{OR_EMPTY}", path.display())
             }
             Self::OtherBoard(path) => {
-                write!(f, "{} names another machine: if the folder is a copy, ", path.display())?;
+                write!(
+                    f,
+                    "{} names another machine or another file: if the folder is a backup or a copy, ",
+                    path.display()
+                )?;
                 f.write_str("start the node with an empty one; if it was moved here, delete this file")
             }
             Self::Log { path, error } => write!(f, "{}: {error}", path.display()),

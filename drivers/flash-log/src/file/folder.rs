@@ -5,6 +5,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use super::board::Board;
 use super::error::Error;
 use super::header::{FileHeader, RESERVED};
 use super::medium::{FileMedium, WORD};
@@ -26,7 +27,7 @@ impl Folder {
         if existing && !is_there(&path.join("log"))? {
             return Err(Error::Missing(path.join("log").into()));
         }
-        make(path).map_err(|cause| IoError { action: "create", path: path.into(), cause })?;
+        create_private_folder(path).map_err(|cause| IoError { action: "create", path: path.into(), cause })?;
         let folder = Self { path: path.into(), lock: NamedFile::open(path.join("lock"))? };
         folder.lock_file(&folder.lock)?;
         Ok(folder)
@@ -39,6 +40,10 @@ impl Folder {
         if !is_there(&path)? {
             if is_begun {
                 return Err(Error::Missing(path.into()));
+            }
+            // It would name the birth time of an earlier log.
+            if is_there(&self.path.join("board"))? {
+                self.with_path("remove `board` from", fs::remove_file(self.path.join("board")))?;
             }
             self.begin::<MAX_RECORD>(&path, header)?;
         }
@@ -70,20 +75,13 @@ impl Folder {
             self.lock.write_at(0, LOCK_TEXT)?;
             self.lock.sync_all()?;
         }
+        Board::bind(&self.path)?;
         Ok(FileMedium::new(log, &header))
     }
 
     /// Returns the machine number in the file `board`, or 0.
     pub(super) fn board(&self) -> Result<u32, Error> {
-        let (path, mut number) = (self.path.join("board"), [0; 4]);
-        if is_there(&path)? {
-            let file = NamedFile::open_read_only(path)?;
-            // After a power loss, a new file may be empty or contain zeros.
-            if file.length()? >= number.len() as u64 {
-                file.read_at(0, &mut number)?;
-            }
-        }
-        Ok(u32::from_le_bytes(number))
+        Ok(Board::read(&self.path)?.machine)
     }
 
     /// Writes the machine number to that file, unless it has another one.
@@ -137,7 +135,7 @@ impl Folder {
 }
 
 /// Returns whether there is a file or a link with this name.
-fn is_there(path: &Path) -> Result<bool, IoError> {
+pub(super) fn is_there(path: &Path) -> Result<bool, IoError> {
     match fs::symlink_metadata(path) {
         Ok(_) => Ok(true),
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(false),
@@ -146,12 +144,16 @@ fn is_there(path: &Path) -> Result<bool, IoError> {
 }
 
 /// Creates a folder and its parents for this user only, and makes their names durable.
-fn make(path: &Path) -> io::Result<()> {
+///
+/// # Errors
+/// The system refuses that.
+#[doc(hidden)]
+pub fn create_private_folder(path: &Path) -> io::Result<()> {
     if path.is_dir() {
         return Ok(());
     }
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    make(parent)?;
+    create_private_folder(parent)?;
     let builder = &mut fs::DirBuilder::new();
     #[cfg(unix)]
     std::os::unix::fs::DirBuilderExt::mode(builder, 0o700);
@@ -163,6 +165,6 @@ fn make(path: &Path) -> io::Result<()> {
 }
 
 /// Makes the names in a folder durable. Only Unix has a call for it.
-fn sync(folder: &Path) -> io::Result<()> {
+pub(super) fn sync(folder: &Path) -> io::Result<()> {
     if cfg!(unix) { File::open(folder)?.sync_all() } else { Ok(()) }
 }

@@ -211,6 +211,13 @@ pub(super) fn syndrome(bytes: &[u8; HEADER], crc: Crc32c) -> u32 {
     crc(0, bytes.get(..SUM).unwrap_or_default()) ^ get(bytes, SUM)
 }
 
+/// Returns whether a page that starts with these bytes belongs to a log or to its snapshots.
+#[doc(hidden)]
+#[must_use]
+pub fn starts_log_page(bytes: &[u8]) -> bool {
+    matches!(bytes.first_chunk(), Some(&(PAGE_MAGIC | SLOT_MAGIC)))
+}
+
 /// Returns the version of a header if its magic number and checksum are right.
 fn opened(bytes: &[u8; HEADER], magic: [u8; 3], crc: Crc32c) -> Option<u8> {
     let [_, _, _, version, ..] = *bytes;

@@ -52,6 +52,12 @@ pub fn init() -> Parts {
     }
 }
 
+/// Returns whether the button for commissioning is down.
+#[must_use]
+pub const fn is_begin_pressed() -> bool {
+    false
+}
+
 /// Turns the valve.
 pub const fn set_valve(position: u8) {
     let _ = position;

@@ -1,7 +1,7 @@
 //! The loop that performs the steps for an [`Application`].
 
 use super::{Committed, NextStep, Restore, Save};
-use crate::application::{Application, StateReader, StateWriter};
+use crate::application::{Application, StateReader, StateWriter, check_unread};
 use crate::asynchronous::Platform;
 use crate::engine::applier::{RestoreError, SaveError, UpdateError};
 #[cfg(feature = "typed")]
@@ -56,14 +56,25 @@ impl<P: Platform> Committed<'_, P> {
             self.pause_before_retry().await;
             return Err(error);
         }
-        match self.find_step().await.map_err(UpdateError::Halted)? {
+        let step = loop {
+            match self.find_step().await.map_err(UpdateError::Halted)? {
+                Some(step) => break step,
+                #[cfg(feature = "digests")]
+                None => self.compare_state(application).await,
+                #[cfg(not(feature = "digests"))]
+                None => {}
+            }
+        };
+        match step {
             NextStep::Apply => loop {
                 #[cfg(feature = "typed")]
                 self.applier.check_command(&mut self.shared, known).map_err(UpdateError::Halted)?;
                 let response = application.apply_with_context(self.applier.command(), self.applier.context());
                 self.finish(&response);
                 #[cfg(feature = "digests")]
-                self.compare_state(application).await.map_err(UpdateError::Save)?;
+                if self.needs_digest() {
+                    self.compare_state(application).await;
+                }
                 #[cfg(feature = "time")]
                 self.applier.follow_deadline(&mut self.shared, || application.next_deadline())?;
                 // Commands that were copied together need no wait between them.
@@ -89,7 +100,7 @@ impl<P: Platform> Committed<'_, P> {
                 let restored = {
                     let mut restore = Restore::new(self, restoring);
                     match application.restore(&mut restore).await {
-                        Ok(()) => restore.skip_and_finish().await,
+                        Ok(()) => restore.check_rest_and_finish().await,
                         Err(error) => Err(error),
                     }
                 };
@@ -118,9 +129,12 @@ impl<P: Platform> Committed<'_, P> {
 }
 
 impl<P: Platform> Restore<'_, '_, P> {
-    /// Reads what the application left over, and finishes.
-    async fn skip_and_finish(mut self) -> Result<(), RestoreError> {
-        while self.read(&mut [0; 16]).await? > 0 {}
+    /// Finishes, unless the application has left data unread.
+    async fn check_rest_and_finish(mut self) -> Result<(), RestoreError> {
+        let mut rest = [0; 16];
+        while self.read(&mut rest).await? > 0 {
+            check_unread(&rest)?;
+        }
         self.finish()
     }
 }

@@ -329,26 +329,36 @@ impl<'a, P: Platform> Node<'a, P> {
         self.shared.step(|state| state.raft.suspect_leader(now));
     }
 
-    /// Makes blank nodes wait for an operator to call [`commission`](Self::commission) before they
-    /// form a new cluster. On their own, they cannot tell a first start from the loss of all logs.
-    ///
-    /// Call it on all nodes and spares at each start, before the node's tasks run. It has no effect
-    /// on a node that has a log or is recovering one.
-    pub fn require_commission(&self) {
-        self.shared.with(|state| state.raft.require_commission());
-    }
-
     /// Commissions a new cluster with an empty state, if [`waits_for`](Self::waits_for) returns
     /// [`Wait::Commission`](crate::Wait::Commission) with the id of this node.
     ///
-    /// Call it only in response to a button or a maintenance command. If power fails before the
-    /// first entry is stored, the nodes wait for another call.
+    /// Blank nodes wait for this call, because they cannot tell a first start from the loss of all
+    /// logs. So call it only in response to a button or a maintenance command. If power fails
+    /// before the first entry is stored, the nodes wait for another call.
     ///
     /// # Errors
     /// See [`CommissionError`]. The node does not remember the call.
     pub fn commission(&self) -> Result<(), CommissionError> {
         let now = self.shared.now();
         self.shared.step(|state| state.raft.commission(now))
+    }
+
+    /// Waits until all nodes are on and blank, [commissions](Self::commission) the cluster, and
+    /// waits for its first entry. If the cluster exists already, it only waits for an entry.
+    ///
+    /// Call it when an operator has confirmed the first start, on node 0 or on all nodes.
+    ///
+    /// # Errors
+    /// The node has halted.
+    pub async fn wait_and_commission(&self) -> Result<(), Halt> {
+        const PAUSE: Duration = Duration::from_millis(10);
+        while self.status().committed.0 == 0 {
+            self.halted().map_or(Ok(()), Err)?;
+            // It fails until all nodes have responded, and on all nodes but one.
+            let _ = self.commission();
+            self.shared.clock.sleep_until(self.shared.now() + PAUSE).await;
+        }
+        Ok(())
     }
 
     /// Declares this node healthy enough to drive the outputs until `deadline` on its clock. Call
@@ -380,8 +390,9 @@ impl<'a, P: Platform> Node<'a, P> {
     /// Marks this node unhealthy while an entry has been waiting for the application for longer
     /// than `timeout`, which must exceed the time to save a snapshot. Call it after each start.
     ///
-    /// With an output lease, the default is ten seconds. `Duration(u64::MAX)` switches the check
-    /// off, which is the default without a lease.
+    /// With an output lease, the default is three election timeouts and at least 600 ms, or ten
+    /// seconds during a snapshot. `Duration(u64::MAX)` switches the check off, which is the default
+    /// without a lease.
     ///
     /// After `timeout`, a leader hands over, and another node becomes active within an election
     /// timeout. `waits_for` reports `Wait::Application` after `timeout` or three election timeouts,

@@ -144,9 +144,9 @@ impl fmt::Display for Report {
             (Some(reason), _) => reason.fmt(f)?,
             // The node's own text names the tools for a host.
             (None, Some(Wait::LostLogs { .. })) => f.write_str(
-                "too many boards have lost their logs: bring one back, or, in a machine without a witness, put blank \
-                 spares in all other places and hold BEGIN on the surviving board; if the machine already runs \
-                 again, unplug this board and hold ERASE",
+                "too many boards have lost their logs: bring one back, or put blank spares in all other places and \
+                 hold BEGIN on the surviving board; if the machine already runs again, unplug this board and hold \
+                 ERASE",
             )?,
             (None, Some(wait)) => write!(f, "the board {wait}")?,
             (None, None) => f.write_str("the board is fit")?,

@@ -246,7 +246,7 @@ impl<S: TypedState, const BYTES: usize, const FRAME: usize> Settings<S, BYTES, F
     /// board's, and runs a [`WitnessController`](super::WitnessController) with these settings.
     ///
     /// A witness cannot learn the machine id, so you give it here: a number above 0 that differs
-    /// between machines that could exchange a board. Such a machine has no rescue.
+    /// between machines that could exchange a board.
     #[cfg(feature = "witness")]
     #[must_use]
     pub const fn with_witness(self, machine_id: u32) -> Self {

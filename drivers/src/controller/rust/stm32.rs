@@ -10,6 +10,7 @@ mod faults;
 mod flash;
 mod frequency;
 mod pins;
+mod rng;
 #[cfg(test)]
 mod tests;
 mod tim;
@@ -67,7 +68,8 @@ pub use self::timer::{Tim2, Tim2State};
 ///   not write or erase any flash itself. If the banks can be swapped, read the chip id, the
 ///   calibration values and the OTP area before the controller starts.
 /// - `watchdog`: its timeout, from 250 to 30,000 ms. It starts with the controller.
-/// - `seed`, optional: a `u64` from the chip's random number generator, if it has one.
+/// - `seed`, optional: a new random `u64` at each start, for a G0. On a G4 or H7, the board reads
+///   the chip's RNG, which needs the HSI48 clock, as in Embassy's default configuration.
 /// - `on_fault`, optional: a `fn()` that runs before the reset after a hard fault or a stray NMI.
 ///
 /// | features of `embassy-stm32` | `log`, for example | `separate_bank` | `FLASH` |
@@ -190,8 +192,8 @@ macro_rules! stm32_board {
             unsafe { ::embassy_stm32::interrupt::TIM2.enable() };
             $crate::__stm32_start_pins!($p, [$($output)?] [$($first $($further)*)?]);
             let (begin, erase) = (Input::new($p.$begin, Pull::Up), Input::new($p.$erase, Pull::Up));
-            // The pull-ups need time to raise the open pins.
-            TIMER.wait($crate::Duration::from_millis(1));
+            // The pull-ups need time to raise the open pins, and the RNG to make its numbers.
+            let seed = seed ^ $crate::__stm32_random!($family, TIMER.wait($crate::Duration::from_millis(1)));
             let program = $crate::__stm32_program!();
             Stm32Board {
                 id: $crate::__stm32_id!(id $(, id: $id)? $(, id_pins: $($strap)+)?),

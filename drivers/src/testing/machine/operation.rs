@@ -50,10 +50,9 @@ impl<S> Machine<S> {
     }
 
     /// Holds BEGIN on the only surviving board, and runs until the machine is ready. First
-    /// [`replace`](Self::replace) all other boards.
+    /// [`replace`](Self::replace) all other boards. A witness must be on.
     #[track_caller]
     pub fn rescue(&self, survivor: usize) {
-        assert!(self.cabinet.witness.is_none(), "a machine with a witness has no rescue: bring a lost board back");
         self.run_for(Duration(NO_LEADER.0 + 2 * self.election_timeout().0));
         self.hold(survivor, Button::Begin);
         self.run_until_ready();

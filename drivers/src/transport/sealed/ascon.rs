@@ -6,10 +6,7 @@ use ascon_aead::{TruncatedAsconAead128, aead};
 
 use quoring_ring::Expected;
 
-use super::Cipher;
-
-/// The offset of the ids of sender and receiver in a message.
-const IDS: usize = 6;
+use super::cipher::{Cipher, with_text};
 
 /// Ascon-AEAD128 (NIST SP 800-232) with tags of 8 bytes.
 type Aead = TruncatedAsconAead128<aead::consts::U8>;
@@ -45,18 +42,4 @@ impl Cipher for Ascon {
         });
         opened.is_some()
     }
-}
-
-/// Calls `convert` with the bytes of a message that are encrypted, in one piece, and with the nonce
-/// for them. The ids stay readable. They need no tag, because the key depends on them.
-fn with_text<R>(message: &mut [u8], convert: impl FnOnce(&mut [u8], [u8; 16]) -> Option<R>) -> Option<R> {
-    let (body, number) = message.split_last_chunk_mut::<4>()?;
-    let (text, end) = body.split_last_chunk_mut::<2>()?;
-    let mut nonce = [0; 16];
-    nonce.first_chunk_mut::<4>()?.copy_from_slice(number);
-    // The ids move to the end for a moment.
-    text.get_mut(IDS..IDS + 2)?.swap_with_slice(end);
-    let result = convert(text, nonce);
-    text.get_mut(IDS..IDS + 2)?.swap_with_slice(end);
-    result
 }

@@ -14,6 +14,11 @@ pub trait Cipher {
     /// needs a source of random numbers, because a new medium has forgotten all earlier numbers.
     const NEEDS_RANDOMNESS: bool;
 
+    /// Whether handshakes offer this cipher, and sessions with a peer that does not offer it use
+    /// [`SipMac`]. Its `derive` must then be that of `SipMac`.
+    #[doc(hidden)]
+    const IS_NEGOTIATED: bool = false;
+
     /// Returns 16 bytes that depend on `key` and `context`, and that nobody can predict without the
     /// key (a pseudorandom function).
     fn derive(&self, key: &[u8; 16], context: &[u8; 32]) -> [u8; 16];
@@ -92,4 +97,21 @@ pub(super) fn equal(a: &[u8; TAG], b: &[u8; TAG]) -> bool {
     let difference = u64::from_le_bytes(*a) ^ u64::from_le_bytes(*b);
     // One comparison for all bytes. Two of them would reveal which half of the tag is wrong.
     core::hint::black_box(difference as u32 | (difference >> 32) as u32) == 0
+}
+
+/// Calls `convert` with the bytes of a message that are encrypted, in one piece, and with the nonce
+/// for them. The ids stay readable. They need no tag, because the key depends on them.
+#[cfg(any(feature = "ascon", feature = "host"))]
+pub(super) fn with_text<R>(message: &mut [u8], convert: impl FnOnce(&mut [u8], [u8; 16]) -> Option<R>) -> Option<R> {
+    /// The offset of the ids of sender and receiver.
+    const IDS: usize = 6;
+    let (body, number) = message.split_last_chunk_mut::<4>()?;
+    let (text, end) = body.split_last_chunk_mut::<2>()?;
+    let mut nonce = [0; 16];
+    nonce.first_chunk_mut::<4>()?.copy_from_slice(number);
+    // The ids move to the end for a moment.
+    text.get_mut(IDS..IDS + 2)?.swap_with_slice(end);
+    let result = convert(text, nonce);
+    text.get_mut(IDS..IDS + 2)?.swap_with_slice(end);
+    result
 }

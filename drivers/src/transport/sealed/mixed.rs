@@ -23,7 +23,8 @@ use crate::{Clock, Transport};
 ///    including those still in the log.
 /// 2. Install `Mixed::sending_sealed(sealed)`. After each node, look at `sealed().counts()` on all
 ///    nodes. If `unknown_key` grows, correct the key before you continue.
-/// 3. Install `sealed` itself. **Only now is the link protected.**
+/// 3. Install `sealed` itself. **Only now is the link protected.** On IP or radio, the earlier
+///    steps need [`Config::trusts_network`](crate::Config::trusts_network).
 pub struct Mixed<M: RawMutex, T, C, const PEERS: usize, K = SipMac> {
     sealed: Sealed<M, T, C, PEERS, K>,
     sends_sealed: bool,
@@ -63,6 +64,8 @@ impl<M: RawMutex, T: Transport, C: Clock, const PEERS: usize, K: Cipher> Transpo
     // Buffers grow by a multiple of 16 bytes for the seal. Messages must not use the rest, because
     // peers with unauthenticated links still have the smaller buffers.
     const TRAILER: usize = T::TRAILER + SEAL.next_multiple_of(ALIGN);
+
+    const NEEDS_KEY: bool = T::NEEDS_KEY;
 
     fn seal(&self, peer: NodeId, buffer: &mut [u8], len: usize) -> Option<usize> {
         if self.sends_sealed { self.sealed.seal(peer, buffer, len) } else { self.sealed.link.seal(peer, buffer, len) }

@@ -8,12 +8,12 @@ use std::{env, thread};
 
 use anyhow::{Context, Result, anyhow};
 
-use super::Serve;
+use super::{KEY, Serve, token_in};
 use crate::cli::print;
 use crate::key_value::addresses::Address;
 use crate::key_value::client::StoreClient;
-use crate::key_value::input;
-use crate::key_value::text::TextLine;
+use crate::key_value::input::{self, CommandLine};
+use crate::key_value::key::ClusterKey;
 
 /// The time between two updates of the table.
 const UPDATE: Duration = Duration::from_millis(250);
@@ -29,10 +29,16 @@ pub(super) fn run(addresses: Vec<Address>, options: &Serve) -> Result<bool> {
     crate::key_value::signals::ignore_harmless()?;
     // On a terminal, the first lines are a table. Clear the screen, and let only the others scroll.
     control(&format!("\x1b[2J\x1b[{0}r\x1b[{0};1H", addresses.len() + 3));
+    let key = options.dir.join(KEY);
+    // Logs without their key must not get another one.
+    if !key.exists() && !super::folder_of(quoring::NodeId::default(), &options.dir).exists() {
+        ClusterKey::create(&key).map_err(|reason| anyhow!(reason))?;
+    }
+    let token = token_in(&options.dir).map_err(|reason| anyhow!(reason))?;
     let start = |id| NodeProcess::start(id, &addresses, options).map(Some);
     let mut nodes = (0..addresses.len()).map(start).collect::<Result<Vec<_>>>()?;
     if is_terminal() {
-        let mut client = StoreClient::new(addresses.clone(), 0, None);
+        let mut client = StoreClient::new(addresses.clone(), 0, Ok(token));
         thread::spawn(move || {
             loop {
                 if let Ok(Ok(status)) = client.execute("status") {
@@ -44,7 +50,7 @@ pub(super) fn run(addresses: Vec<Address>, options: &Serve) -> Result<bool> {
     }
     // Without a majority, a command waits. The user must still be able to start nodes.
     let (commands, queue) = mpsc::channel::<(usize, String)>();
-    let mut client = StoreClient::new(addresses.clone(), 0, None);
+    let mut client = StoreClient::new(addresses.clone(), 0, Ok(token));
     let worker = thread::spawn(move || {
         for (number, command) in queue {
             print(match client.execute(&command) {
@@ -57,7 +63,7 @@ pub(super) fn run(addresses: Vec<Address>, options: &Serve) -> Result<bool> {
     });
     print(HELP);
     for line in input::commands() {
-        let TextLine { number, text } = line.map_err(|error| anyhow!(error))?;
+        let CommandLine { number, text } = line.map_err(|error| anyhow!(error))?;
         let Ok(line) = text.inspect_err(|reason| print(format!("refused: {reason} (line {number})"))) else { continue };
         match line.split_whitespace().collect::<Vec<_>>()[..] {
             ["quit" | "exit"] => break,
@@ -91,7 +97,8 @@ impl NodeProcess {
         let mut command = Command::new(env::current_exe()?);
         command.args(["serve", &id.to_string(), "--peers", &peers]);
         command.args(["--timeout", &format!("{}us", options.timeout.0), "--dir"]).arg(&options.dir);
-        command.args(options.existing.then_some("--existing"));
+        command.arg("--without-commissioning");
+        command.args(options.unencrypted_remote_clients.then_some("--unencrypted-remote-clients"));
         if let Some(file) = &options.machine_id {
             command.arg("--machine-id").arg(file);
         }

@@ -1,4 +1,4 @@
-//! The bytes of a log, from a file with a progress bar, or from a pipe as they arrive.
+//! The text of a log in UTF-8, from a file with a progress bar, or from a pipe as they arrive.
 
 use std::fs::File;
 use std::io::{self, ErrorKind, IsTerminal, Read};
@@ -8,6 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use encoding_rs_io::DecodeReaderBytes;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 /// The most bytes that are read at once.
@@ -48,7 +49,7 @@ impl LogInput {
         let (sender, pieces) = mpsc::sync_channel(2);
         #[cfg(unix)]
         end_on_signal(sender.clone())?;
-        thread::spawn(move || read(source, &sender));
+        thread::spawn(move || read(DecodeReaderBytes::new(source), &sender));
         Ok(Self { name, pieces, progress: progress(size), is_quiet: false, hint_at: Some(Instant::now() + PATIENCE) })
     }
 

@@ -54,12 +54,12 @@ impl MembershipPlan {
         Self { has_changes: true, keeps_leader: true, ..Self::new(seed, FaultSet::All, nodes, None) }
     }
 
-    pub(crate) const fn pause(&mut self) -> Micros {
+    pub(crate) fn pause(&mut self) -> Micros {
         self.prng.octaves(MILLISECOND, self.longest_pause)
     }
 
     /// Returns the time after which the operator gives up, and asks for other members.
-    pub(crate) const fn timeout(&mut self) -> Micros {
+    pub(crate) fn timeout(&mut self) -> Micros {
         let gives_up = self.prng.chance(self.give_up_rate);
         if gives_up { self.prng.octaves(MILLISECOND, SECOND) } else { self.prng.octaves(2 * SECOND, 10 * SECOND) }
     }

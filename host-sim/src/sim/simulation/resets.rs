@@ -52,7 +52,7 @@ impl Simulation {
     }
 
     /// Draws the time that a board needs to start again.
-    pub(super) const fn reset_time(&mut self) -> Micros {
+    pub(super) fn reset_time(&mut self) -> Micros {
         self.prng.octaves(100, 50 * MILLISECOND)
     }
 }

@@ -56,10 +56,8 @@ impl<'l> LogLine<'l> {
     }
 }
 
-/// Splits a text at spaces, and at the separators of a spreadsheet.
 pub(super) fn words(text: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let separators: &[u8] = if text.contains(&b';') { b" \t;" } else { b" \t," };
-    text.split(move |byte| separators.contains(byte)).filter(|word| !word.is_empty())
+    text.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty())
 }
 
 /// Parses what follows the `#`.
@@ -116,15 +114,10 @@ fn stamp(text: &[u8]) -> Option<Micros> {
     Some(number(whole, 10).or_else(|| seconds_of_date(whole))? * 1_000_000 + micros)
 }
 
-/// Returns the seconds from the year 0 until a time such as `2023-11-14 22:13:20`.
+/// Returns the seconds from 1970 until a time such as `2023-11-14 22:13:20`.
 fn seconds_of_date(text: &[u8]) -> Option<u64> {
-    let mut parts = text.split(|byte| b"- :".contains(byte)).map(|part| number(part, 10).filter(|_| part.len() <= 4));
-    let [year, month, day, hour, minute, second] = [(); 6].map(|()| parts.next().flatten());
-    // The year begins in March, so that a leap day is its last one.
-    let months = (year? * 12 + month?).checked_sub(3)?;
-    let (year, month) = (months / 12, months % 12);
-    let days = year * 365 + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 + day?;
-    Some(((days * 24 + hour?) * 60 + minute?) * 60 + second?)
+    let time = humantime::parse_rfc3339_weak(str::from_utf8(text).ok()?).ok()?;
+    Some(time.duration_since(std::time::UNIX_EPOCH).ok()?.as_secs())
 }
 
 pub(super) fn number(digits: &[u8], radix: u32) -> Option<u64> {

@@ -14,7 +14,7 @@ use crate::sim::Micros;
 const SAMPLE: usize = 24;
 
 /// For how many frames, or for how long, a jump waits for a stamp that contradicts it. As many
-/// frames determine the unit of a CSV, and as many equal stamps show a clock that is too coarse.
+/// frames show a CSV with the wrong unit, and as many equal stamps a clock that is too coarse.
 const WINDOW: usize = 256;
 const PATIENCE: Micros = 1_000_000;
 
@@ -29,10 +29,6 @@ const SHORTEST_FRAME: Micros = 40;
 /// A longer step, of 11 days, is that of a clock that was set.
 const LONGEST_PAUSE: Micros = 1_000_000_000_000;
 
-/// Above any stamp of a CSV in milliseconds, and low enough to add to. Only a line of `candump` in
-/// such a log can exceed it.
-const LATEST_STAMP: Micros = 1 << 63;
-
 /// The time stops here: later than in any log, and early enough for all calculations.
 const LATEST_TIME: Micros = 1 << 56;
 
@@ -40,6 +36,8 @@ const LATEST_TIME: Micros = 1 << 56;
 #[derive(Default)]
 pub(super) struct Stamps {
     are_of_csv: bool,
+    /// Whether the first frames are closer than any bus allows.
+    are_too_dense: bool,
     meaning: Option<StampMeaning>,
     /// The frames that wait for later stamps.
     held: VecDeque<LoggedFrame>,
@@ -59,7 +57,6 @@ pub(super) struct Stamps {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum StampMeaning {
     Instants,
-    Milliseconds,
     Distances,
 }
 
@@ -108,6 +105,10 @@ impl Stamps {
              with `candump -L` without -H, or with stamps in milliseconds or finer"
         );
         ensure!(
+            !self.are_too_dense,
+            "the time stamps are too close for microseconds: pass --milliseconds, unless their clock wraps"
+        );
+        ensure!(
             self.disorder < 4 * WINDOW,
             "the time stamps jump back and forth, as those of two clocks do, or of one that wraps: record with \
              `candump -L can0 can1` without -H, or with one adapter that only listens"
@@ -121,9 +122,6 @@ impl Stamps {
         let mut text = String::new();
         if jumps > 0 {
             text += &format!("Time stamps ignored as jumps of a clock that wraps, or of a second one: {jumps}.\n");
-        }
-        if self.meaning == Some(StampMeaning::Milliseconds) {
-            text += "The time stamps are too close for microseconds, and count as milliseconds.\n";
         }
         text
     }
@@ -180,7 +178,6 @@ impl Stamps {
 
     fn hold(&mut self, frame: LoggedFrame) {
         let time = match self.meaning {
-            Some(StampMeaning::Milliseconds) => frame.time.saturating_mul(1000).min(LATEST_STAMP),
             Some(StampMeaning::Distances) => {
                 (self.held.back().map_or(self.last.0, |it| it.time) + frame.time) % (1 << 62)
             }
@@ -196,11 +193,8 @@ impl Stamps {
         let steps_back = of_first.array_windows().filter(|[first, next]| next.time < first.time).count();
         let are_distances = steps_back > of_first.len() / 8 && sample[1..].iter().any(|frame| frame.time < JITTER);
         let is_dense = |last: &LoggedFrame| last.time.abs_diff(sample[0].time) < WINDOW as u64 * SHORTEST_FRAME;
-        self.meaning = Some(match sample.get(WINDOW - 1) {
-            Some(last) if is_dense(last) => StampMeaning::Milliseconds,
-            _ if are_distances => StampMeaning::Distances,
-            _ => StampMeaning::Instants,
-        });
+        self.are_too_dense = sample.get(WINDOW - 1).is_some_and(is_dense);
+        self.meaning = Some(if are_distances { StampMeaning::Distances } else { StampMeaning::Instants });
         sample.into_iter().for_each(|frame| self.hold(frame));
         // The first frame may be of the second clock.
         let has_neighbor =

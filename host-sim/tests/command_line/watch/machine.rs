@@ -136,7 +136,10 @@ impl Product {
 
 impl Board {
     pub(super) fn config(self) -> Config {
-        let mut config = Config::new(node_id(self.id), self.cluster, NodeSet::first(NODES.max(self.id + 1) as u32));
+        let mut config = Config {
+            without_commissioning: true,
+            ..Config::new(node_id(self.id), self.cluster, NodeSet::first(NODES.max(self.id + 1) as u32))
+        };
         config.election_timeout = self.product.timeout;
         config.heartbeat_interval = Duration(self.product.timeout.0 / 10);
         config.lease_drift = self.product.has_lease.then_some(1000);

@@ -197,42 +197,31 @@ fn the_csv_of_savvycan_gives_the_same_as_candump_and_keeps_the_buses_apart() {
 }
 
 #[test]
-fn a_csv_gives_the_same_with_negative_stamps_and_from_a_spreadsheet() {
+fn a_csv_gives_the_same_with_negative_stamps_and_other_separators_but_not_from_a_spreadsheet() {
     for product in [Product { first_id: 0x6E0, ..CLASSIC }, EXTENDED] {
         let log = power_cut(product);
         let expected = watch(&log, "").text(1);
         let csv = as_csv(&log, |time| (time % 1_000_000_000).cast_signed());
         let forms = [
             as_csv(&log, |time| time.cast_signed() - 3_500_000_000_000_000),
-            from_spreadsheet(&csv, ","),
-            from_spreadsheet(&csv, ";").replace("TRUE", "WAHR").replace("FALSE", "FALSCH").replace('.', ","),
-            from_spreadsheet(&csv, "\t"),
+            csv.replace(',', ";"),
+            csv.replace(',', "\t").to_uppercase().replace("TIME STAMP", "Time Stamp").replace("RX", "Rx"),
             csv.lines().map(|line| format!("\"{}\"\n", line.replace(',', "\",\""))).collect(),
         ];
         for (number, form) in forms.iter().enumerate() {
             assert_eq!(watch(form, "").text(1), expected, "form {number}");
         }
         watch(from_spreadsheet(&as_csv(&log, u64::cast_signed), ","), "").refused("a spreadsheet has rounded");
+        watch(csv.replace("true", "WAHR").replace("false", "FALSCH"), "").refused("if no spreadsheet has changed it");
     }
 }
 
 #[test]
-fn a_csv_with_stamps_in_milliseconds_is_read_as_such() {
+fn a_csv_with_stamps_in_milliseconds_needs_its_option() {
     let log = rewritten(&power_cut(CLASSIC), |line| line.time -= line.time % 1000);
-    let output = watch(as_csv(&log, |time| (time / 1000).cast_signed()), "").text(1);
-    let remark = "The time stamps are too close for microseconds, and count as milliseconds.\n";
-    contains(&output, remark);
-    assert_eq!(output.replace(remark, ""), watch(&log, "").text(1));
-}
-
-#[test]
-fn a_huge_stamp_after_a_csv_in_milliseconds_is_ignored() {
-    let csv = as_csv(&healthy_log(), |time| (time / 1000).cast_signed());
-    // Multiplied by 1000, the first stamp barely fits in 64 bits, and the second does not.
-    for seconds in ["18446744073.709551", "99999999999.999999"] {
-        let output = watch(format!("{csv}({seconds}) can0 301#01\n"), &CLASSIC.options()).text(0);
-        contains(&output, "Time stamps ignored as jumps of a clock that wraps, or of a second one: 1.");
-    }
+    let csv = as_csv(&log, |time| (time / 1000).cast_signed());
+    watch(&csv, "").refused("pass --milliseconds");
+    assert_eq!(watch(&csv, "--milliseconds").text(1), watch(&log, "").text(1));
 }
 
 /// Returns a log as SavvyCAN saves it.

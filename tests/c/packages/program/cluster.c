@@ -6,6 +6,7 @@
  */
 #include "board.h"
 #include "quoring.h"
+#include "quoring_updates.h"
 
 enum { NODES = 3, MESSAGE_BYTES = 256, PAGE = 1024, LOG_PAGES = 8, PAGES = LOG_PAGES + 2, QUEUE = 64 };
 
@@ -105,11 +106,14 @@ static const quoring_config_t *configure(board_t *board)
     config = (quoring_config_t){
         .size = sizeof config, .nodes = NODES, .id = (uint8_t)(board - boards), .lease_drift_ppm = 200,
         .key = (const uint8_t *)"0123456789abcdef", .snapshot_after = 40, .random = ++starts, .now_us = read_clock,
+        .without_commissioning = true,
         .flash = {.context = board, .page_size = PAGE, .word_size = 4, .log_pages = LOG_PAGES, .snapshot_pages = 1,
                   .read = read_flash, .write = write_flash, .erase = erase_flash},
         .link = {.context = board, .send = send_message, .receive = receive_message},
         .app = {.context = board, .apply = apply, .state = &board->state, .state_size = sizeof board->state},
     };
+    const quoring_digests_t none = {.option.size = sizeof none, .interval = QUORING_NO_DIGESTS}; /* for a small library */
+    CHECK(quoring_add_digests(&config, &none) == QUORING_OK);
     return &config;
 }
 

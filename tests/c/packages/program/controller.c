@@ -3,6 +3,7 @@
 #define QUORING_NO_KEY
 #include "board.h"
 #include "quoring_controller.h"
+#include "quoring_updates.h"
 
 enum { NODES = 3, MESSAGE_BYTES = 128, PAGE = 1024, LOG_PAGES = 4, PAGES = LOG_PAGES + 2, QUEUE = 16 };
 enum { SENSOR_ID = 0x181, DRIVE_ID = 0x202, HEALTH_ID = 0x330, ANNOUNCEMENT_ID = HEALTH_ID - 16 };
@@ -130,6 +131,8 @@ static quoring_config_t *new_board(uint8_t id)
         .link = {.context = board, .send = send, .receive = receive},
         .app = {.context = board, .apply = apply, .state = &board->state, .state_size = 1},
     };
+    const quoring_digests_t none = {.option.size = sizeof none, .interval = QUORING_NO_DIGESTS}; /* for a small library */
+    CHECK(quoring_add_digests(&board->config, &none) == QUORING_OK);
     return &board->config;
 }
 
@@ -140,7 +143,6 @@ static void start_blank_nodes(void)
     for (uint8_t id = 1; id < NODES; id++) {
         board_t *board = &boards[id];
         CHECK(quoring_start(&board->node, board->memory, sizeof board->memory, new_board(id)) == QUORING_OK);
-        CHECK(quoring_require_commission(board->node) == QUORING_OK);
         CHECK(quoring_fit_until(board->node, 0) == QUORING_OK);
     }
 }

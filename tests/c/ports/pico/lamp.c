@@ -53,6 +53,7 @@ static void open_port(quoring_config_t *config)
 int main(void)
 {
     quoring_config_t config = {.size = sizeof config, .cluster = 1, .nodes = NODES, .frame = MESSAGE_BYTES, .lease_drift_ppm = DRIFT_PPM};
+    config.without_commissioning = true;
     config.id = is_grounded(STRAP_1) + 2 * is_grounded(STRAP_2);
     config.app = (quoring_app_t){.apply = apply, .state = &is_lit, .state_size = sizeof is_lit};
     few_pages_serve_a_witness_and_a_node_is_told_to_take_five(open_pages);

@@ -20,6 +20,10 @@ const fn upgrade(settings: Settings<Doser>) -> Settings<Doser> {
     settings.with_stop_command(&Command::Stop).with_release(Duration::ZERO)
 }
 
+const fn upgrade_node(config: &mut quoring::Config) {
+    config.without_commissioning = true;
+}
+
 impl Board for Hardware {
     type Flash = Self;
     type Port = Self;

@@ -65,6 +65,7 @@ pub fn start(id: usize, image: Option<Vec<u8>>, stage: Stage) -> Box<dyn Node> {
     if stage == Stage::Trial {
         config.hold_command_version(0);
     }
+    super::upgrade_node(&mut config);
     let chip = MockSpiChip::new(ChipKind::Fram, FRAM);
     if let Some(image) = image {
         *chip.cells() = MockFlash::from_image(Geometry::overwritable(1, FRAM, 1), &image);

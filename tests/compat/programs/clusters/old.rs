@@ -20,6 +20,8 @@ const fn upgrade(settings: Settings<Doser>) -> Settings<Doser> {
     settings
 }
 
+const fn upgrade_node(_: &mut quoring::Config) {}
+
 impl Board for Hardware {
     type Flash = Self;
     type Port = Self;

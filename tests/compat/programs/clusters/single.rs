@@ -46,7 +46,8 @@ mod stored {
             let flash = MockFlash::from_image(geometry, &read(&format!("0.1.0/stored/{case}/image")));
             let (cluster, id) = (ClusterId(40_000 + word), NodeId::new(3).unwrap());
             let store = PagedLog::new(flash, Owner::new(cluster, id), Layout::new(4, 1)).unwrap();
-            let mut config = Config::new(id, cluster, [id].into_iter().collect());
+            let mut config =
+                Config { without_commissioning: true, ..Config::new(id, cluster, [id].into_iter().collect()) };
             (config.snapshot_after, config.seed, config.time_stamps) = (12, 100, true);
 
             let (executor, network) = (Executor::default(), keep(MemoryNetwork::<Mutex, 4, FRAME, 4>::new()));

@@ -63,7 +63,10 @@ struct Board {
 }
 
 fn start(network: &'static MemoryNetwork<NoopRawMutex, 3, FRAME, 16>, id: u8) -> Board {
-    let mut config = Config::new(NodeId::new(id).unwrap(), ClusterId(0x54414E4B), NodeSet::first(3));
+    let mut config = Config {
+        without_commissioning: true,
+        ..Config::new(NodeId::new(id).unwrap(), ClusterId(0x54414E4B), NodeSet::first(3))
+    };
     (config.election_timeout, config.heartbeat_interval) = (Duration::from_millis(200), Duration::from_millis(20));
     (config.lease_drift, config.time_stamps, config.snapshot_after) = (Some(1000), true, 25);
     config.seed = 1 + u64::from(id);

@@ -125,7 +125,10 @@ fn now() -> Instant {
 }
 
 fn config(id: usize) -> Config {
-    let mut config = Config::new(NodeId::new(id as u8).unwrap(), ClusterId(0x54414E4B), NodeSet::first(3));
+    let mut config = Config {
+        without_commissioning: true,
+        ..Config::new(NodeId::new(id as u8).unwrap(), ClusterId(0x54414E4B), NodeSet::first(3))
+    };
     (config.election_timeout, config.heartbeat_interval) = (Duration::from_millis(200), Duration::from_millis(20));
     (config.time_stamps, config.snapshot_after, config.seed) = (true, 25, now().0 + 1 + id as u64);
     config

@@ -59,6 +59,7 @@ fn main() -> ! {
         max_in_flight: 1,
         snapshot_after: 32,
         seed,
+        without_commissioning: true,
         ..Config::new(identity.node, CLUSTER, identity.voters)
     };
     run(start(config, flash, line, clock), line, clock)

@@ -104,6 +104,8 @@ async fn start(spawner: Spawner) {
         lease_drift: Some(1000),
         #[cfg(feature = "recording")]
         recorder: Some(&RECORDER),
+        without_commissioning: true,
+        trusts_network: true,
         ..Config::new(id, cluster, nodes.difference(spares))
     };
     let owner = Owner { cluster, node: id };

@@ -63,6 +63,7 @@ pub(crate) async fn start(mut flash: Flash, spawner: Spawner, application: SendS
         snapshot_after: 200,
         // Positions wrap soon after the start.
         origin: Position::new(u32::MAX - 999),
+        without_commissioning: true,
         ..Config::new(ID, CLUSTER, NodeSet::first(1))
     };
     let store = PagedLog::new(Nor::new(flash).with_ordered_writes(), Owner::new(CLUSTER, ID), LAYOUT);

@@ -72,7 +72,11 @@ fn main() -> ! {
 /// Starts a node, and returns it with its tasks.
 fn start(index: usize) -> (Node<'static, Virt>, impl Future) {
     let id = NodeId::new(index as u8).expect("a cluster has 32 nodes at most");
-    let config = Config { snapshot_after: 20, ..Config::new(id, ClusterId(0x5155_4F52), NodeSet::first(NODES as u32)) };
+    let config = Config {
+        snapshot_after: 20,
+        without_commissioning: true,
+        ..Config::new(id, ClusterId(0x5155_4F52), NodeSet::first(NODES as u32))
+    };
     let link = NETWORK.endpoint(id).expect("the network has an endpoint per node");
     let log = PagedLog::new(MEDIA[index].take(), Owner::new(config.cluster, id), Layout::new(LOG_PAGES as u16, 1));
     let started = block_on(quoring::new(config, log.expect("pages for a record"), link, Virt, MEMORY[index].take()));

@@ -83,21 +83,34 @@ fn a_board_that_has_missed_a_command_waits_for_the_other_one() {
 }
 
 #[test]
-fn there_is_no_rescue() {
+fn begin_rescues_the_last_log_beside_a_blank_witness() {
     let (machine, [lost, ..]) = running_with(PAIR, 6);
+    let state = machine.state();
     [lost, WITNESS].into_iter().for_each(|board| machine.replace(board));
-    machine.run_for(seconds(14));
-    for board in 0..3 {
-        machine.hold(board, Button::Begin);
-        assert_stays(&machine, seconds(3), || machine.active().is_none());
-    }
-    assert!(machine.status(1 - lost).is_some_and(|status| status.durable.0 > 0));
-    assert!(machine.to_string().contains("without a witness"), "{machine}");
-    assert_found(&["a machine with a witness has no rescue"], || machine.rescue(1 - lost));
+    assert_stays(&machine, seconds(14), || machine.active().is_none());
+    assert!(machine.to_string().contains("hold BEGIN on the surviving board"), "{machine}");
+    machine.rescue(1 - lost);
+    assert!(state != Pump::default() && machine.state() != Pump::default());
+    machine.cut_power(1 - lost);
+    machine.run_until(|| machine.active() == Some(lost));
+}
 
-    (0..3).for_each(|board| machine.replace(board));
-    machine.commission();
-    assert_eq!(machine.state(), Pump::default());
+#[test]
+fn begin_rescues_a_log_that_the_witness_knows_to_be_old_but_only_beside_that_witness() {
+    let (machine, [lost, ..]) = running_with(PAIR, 7);
+    let survivor = 1 - lost;
+    machine.cut_power(survivor);
+    machine.run_for(seconds(5));
+    machine.replace(lost);
+    machine.cut_power(WITNESS);
+    machine.restore_power(survivor);
+    machine.run_for(seconds(14));
+    machine.hold(survivor, Button::Begin);
+    assert_stays(&machine, seconds(3), || machine.active().is_none());
+    machine.restore_power(WITNESS);
+    machine.rescue(survivor);
+    machine.cut_power(survivor);
+    machine.run_until(|| machine.active() == Some(lost));
 }
 
 #[test]

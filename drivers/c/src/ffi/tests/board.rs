@@ -91,6 +91,7 @@ pub fn config(devices: &Devices) -> RawConfig {
     // SAFETY: zeros are valid for all fields.
     let mut config: RawConfig = unsafe { zeroed() };
     (config.size, config.nodes, config.frame, config.snapshot_after) = (size_of::<RawConfig>(), 1, 128, 2);
+    config.without_commissioning = 1;
     config.clock = RawClock { now: ClockFunction(Some(now)), context };
     (config.flash.context, config.flash.page_size, config.flash.word_size) = (context, PAGE as u32, 8);
     (config.flash.log_pages, config.flash.snapshot_pages) = (4, 1);

@@ -49,7 +49,7 @@ impl Setup {
     }
 
     fn config(self, id: usize) -> Config {
-        let mut config = Config::new(node_id(id), CLUSTER, NodeSet::first(3));
+        let mut config = Config { without_commissioning: true, ..Config::new(node_id(id), CLUSTER, NodeSet::first(3)) };
         config.lease_drift = self.has_lease.then_some(DRIFT);
         config.witness = self.has_witness.then_some(node_id(WITNESS));
         config.seed = 8 + id as u64;

@@ -70,8 +70,9 @@ fn conditions() -> Vec<String> {
         all.push(format!("QUORING_EVENT_{name} == {number}"));
     }
     layout!(all, RawConfig, quoring_config_t: size, cluster, first_voters, election_timeout_us, heartbeat_us,
-        lease_drift_ppm, frame, sessions, key, nodes, id, requests, parallel, frames_in_flight, snapshot_after, chip_id,
-        chip_id_size, random, now_us = clock.now, clock_context = clock.context, flash, link, app,
+        lease_drift_ppm, frame, sessions, key, nodes, id, requests, parallel, frames_in_flight, without_commissioning,
+        link_needs_key, trusts_network, snapshot_after, chip_id, chip_id_size, random, now_us = clock.now,
+        clock_context = clock.context, flash, link, app,
         additions, crc32c = crc.function, crc_code = crc.code);
     layout!(all, RawFlash, quoring_flash_t: context, page_size, word_size, log_pages, snapshot_pages, overwrites,
         erases_to_zero, writes_in_order, reads_back, read = functions.read, write = functions.write,
@@ -100,7 +101,7 @@ fn conditions_of_additions() -> Vec<String> {
     ];
     layout!(all, RawAdditions, quoring_additions_t: link_code, link, time_code, deadline = timer.deadline,
         on_deadline = timer.on_deadline, local_deadline, idle = hooks.idle, idle_context = hooks.context, witness_code,
-        failed, digest_interval, witness_id, known_version, held_version, halts_on_difference, free_bus);
+        failed, digest_interval, witness_id, known_version, held_version, only_reports_difference, free_bus);
     layout!(all, Addition<RawCan>, quoring_can_t: context = fields.context, first_id = fields.first_id,
         bit_rate = fields.bit_rate, data_bit_rate = fields.data_bit_rate, flags = fields.flags, share = fields.share,
         keeps_order = fields.keeps_order, is_polled = fields.is_polled, send = fields.functions.send,
@@ -111,7 +112,8 @@ fn conditions_of_additions() -> Vec<String> {
         on_deadline = fields.functions.on_deadline, without_local_deadline = fields.without_local_deadline,
         local_deadline = fields.local_deadline);
     layout!(all, Addition<RawVersions>, quoring_versions_t: known = fields.known, hold = fields.hold);
-    layout!(all, Addition<RawDigests>, quoring_digests_t: interval = fields.interval, halts = fields.halts);
+    layout!(all, Addition<RawDigests>, quoring_digests_t: interval = fields.interval,
+        only_reports = fields.only_reports);
     layout!(all, Addition<RawHooks>, quoring_hooks_t: idle = fields.idle, context = fields.context);
     layout!(all, Addition<CrcFunction>, quoring_crc_t: crc32c = fields);
     layout!(all, Addition<u8>, quoring_witness_option_t: id = fields);

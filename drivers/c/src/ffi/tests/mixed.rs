@@ -77,7 +77,8 @@ fn run_both<T: Transport + 'static>(key: *const u8, transport: impl FnOnce(Port,
     assert_eq!(quoring_start(Out(&raw mut c_node), memory, size, In(&raw const raw)), Code::OK);
 
     let port = Port(devices.now.clone(), devices.inboxes.clone());
-    let config = Config::new(NodeId::new(1).unwrap(), ClusterId(0), NodeSet::first(2));
+    let config =
+        Config { without_commissioning: true, ..Config::new(NodeId::new(1).unwrap(), ClusterId(0), NodeSet::first(2)) };
     let store = PagedLog::new(Ram::new(), Owner::new(config.cluster, config.id), Layout::new(4, 1)).unwrap();
     let resources = Box::leak(Box::new(Resources::<RustBoard<T>, MESSAGE, 16, 1, MESSAGE>::new()));
     let started = quoring::new(config, store, transport(port.clone(), &config), port, resources);

@@ -3,11 +3,8 @@
 #![no_main]
 
 use embassy_stm32::rcc::{Pll, PllMul, PllPreDiv, PllRDiv, PllSource, Sysclk};
-use embassy_stm32::{bind_interrupts, peripherals, rng};
 use quoring::controller::{CanConfig, Controller, KeyMemory, Memory, SecondBusMemory, Settings};
 use {defmt_rtt as _, panic_probe as _};
-
-bind_interrupts!(struct RngIrq { RNG => rng::InterruptHandler<peripherals::RNG>; });
 
 const SETTINGS: Settings<doser::Doser> = doser::SETTINGS
     .with_key(*include_bytes!("../cluster.key")) // 16 random bytes for each machine
@@ -33,7 +30,6 @@ async fn main(_spawner: embassy_executor::Spawner) {
         log: 0x0807_0000..0x0808_0000, // in the second bank
         separate_bank: true,           // memory.x keeps the program in the first
         watchdog: 1000 ms,
-        seed: rng::Rng::new(p.RNG, RngIrq).next_u64(), // against replayed messages
     });
     let mut memory: Memory<_> = Memory::new();
     let mut key_memory = KeyMemory::new();

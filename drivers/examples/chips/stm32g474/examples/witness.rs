@@ -5,15 +5,12 @@
 
 use doser::{Command, Doser, FLOW, PUMP};
 use embassy_stm32::rcc::{Pll, PllMul, PllPreDiv, PllRDiv, PllSource, Sysclk};
-use embassy_stm32::{bind_interrupts, peripherals, rng};
 use quoring::Duration;
 use quoring::controller::{
     Board, CanConfig, CommandInput, Controller, Memory, SecondBusMemory, Settings,
     WitnessController, WitnessMemory,
 };
 use {defmt_rtt as _, panic_probe as _};
-
-bind_interrupts!(struct RngIrq { RNG => rng::InterruptHandler<peripherals::RNG>; });
 
 const BOARDS: u8 = 2;
 const BUS: CanConfig = CanConfig::standard(0x680, 500_000);
@@ -51,7 +48,6 @@ async fn main(_spawner: embassy_executor::Spawner) {
         log: 0x0807_0000..0x0808_0000, // in the second bank
         separate_bank: true,           // memory.x keeps the program in the first
         watchdog: 1000 ms,
-        seed: rng::Rng::new(p.RNG, RngIrq).next_u64(), // a witness needs it
     });
     let mut bus_memory = SecondBusMemory::new();
     if board.id() == BOARDS {

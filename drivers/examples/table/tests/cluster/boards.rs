@@ -64,7 +64,8 @@ impl Hub {
         let sockets = leak(StackResources::<SOCKETS>::new());
         let (stack, mut network) = embassy_net::new(device, table::network(id), sockets, random);
 
-        let config = table::config(id, CLUSTER, boards);
+        let mut config = table::config(id, CLUSTER, boards);
+        config.without_commissioning = true;
         let store = Store::open(self.flash[usize::from(number)].clone(), CLUSTER, id).unwrap();
         let clock = OnBoard::new(EmbassyClock, &[1 + number], random);
         let (memory, queues) = (leak(Memory::new()), leak(Queues::new()));

@@ -121,7 +121,8 @@ fn main() -> ! {
 fn run() -> Option<()> {
     static MEMORY: ConstStaticCell<Memory<'static>> = ConstStaticCell::new(Memory::new());
     let id = NodeId::new(number() as u8)?;
-    let config = Config { seed: number(), ..Config::new(id, ClusterId(7), NodeSet::first(3)) };
+    let config =
+        Config { seed: number(), without_commissioning: true, ..Config::new(id, ClusterId(7), NodeSet::first(3)) };
     let mut engine = Engine::start(MEMORY.try_take()?, &config, (Uart, Uart, Uart), Instant(number())).ok()?;
     let mut buffer = [0; MESSAGE];
     loop {

@@ -164,7 +164,7 @@ fn deepest_stack(poll: &mut dyn FnMut() -> bool) -> usize {
 fn open(phase: Phase, medium: &mut Medium) -> (Config, Store<'_>) {
     let id = NodeId::default();
     let snapshot_after = if phase == Phase::Save { 1 } else { u32::MAX };
-    let config = Config { snapshot_after, ..Config::new(id, CLUSTER, NodeSet::first(1)) };
+    let config = Config { snapshot_after, without_commissioning: true, ..Config::new(id, CLUSTER, NodeSet::first(1)) };
     (config, PagedLog::new(medium, Owner::new(CLUSTER, id), Layout::new(8, 4)).expect("enough pages"))
 }
 

@@ -4,7 +4,7 @@ use crate::*;
 
 /// Starts node 0 and stops it at once.
 fn start_and_stop(peers: &str, name: &str) -> Ended {
-    run(&["--peers", peers, "--id", "0", "--dir", folder(name).join("node").to_str().unwrap()], b"stop\n")
+    run(&["serve", "0", "--peers", peers, "--dir", folder(name).to_str().unwrap()], b"stop\n")
 }
 
 #[test]
@@ -14,19 +14,19 @@ fn a_list_has_the_same_nodes_however_it_is_written() {
     let by_name = b.replace("127.0.0.1", "localhost");
     let lines = format!("\u{feff}{a}\r\n{b}\r\n");
     for list in [format!(" {a} , {b}, "), format!("{a};{b};"), lines, format!("{a} {by_name}")] {
-        assert_eq!(run(&["--client", "--peers", &list, "status"], b"").output, "first\nsecond\n", "{list:?}");
+        assert_eq!(run(&["client", "--peers", &list, "status"], b"").output, "first\nsecond\n", "{list:?}");
     }
 }
 
 #[test]
 fn the_status_of_a_cluster_fails_only_if_no_node_replies() {
     let (node, dead) = (MockNode::start(|_| Some("ok well".into())), local(free_ports()[0]));
-    run(&["--client", "--peers", &format!("{dead},{}", node.address), "status"], b"").assert(0, &[]);
-    run(&["--client", "--peers", &dead, "status"], b"").assert(1, &["no node replies"]);
+    run(&["client", "--peers", &format!("{dead},{}", node.address), "status"], b"").assert(0, &[]);
+    run(&["client", "--peers", &dead, "status"], b"").assert(2, &["no node replies"]);
 }
 
 #[test]
-fn arguments_that_cannot_work_are_refused_with_a_reason_and_the_usage() {
+fn arguments_that_cannot_work_are_refused_with_a_reason() {
     for (wrong, reason) in [
         ("--peers ", "no address for node 0"),
         ("--peers 127.0.0.1:7100,,127.0.0.1:7102", "no address for node 1"),
@@ -37,28 +37,18 @@ fn arguments_that_cannot_work_are_refused_with_a_reason_and_the_usage() {
         ("--peers [::1]", "use HOST:PORT"),
         ("--peers ::1:7100", "use HOST:PORT"),
         ("--peers 127.0.1:7100", "use HOST:PORT"),
-        ("--peers 7100 --client", "7100 is not an address"),
+        ("--peers 7100", "7100 is not an address"),
         ("--peers 224.0.0.1:7100", "many machines"),
         ("--peers [fe80::1%missing0]:7100", "use the number of the interface"),
-        ("--peers 127.0.0.1:7100, 127.0.0.1:7101", "put the list in quotes"),
         ("--timeout 0", "0 is not a timeout"),
         ("--timeout 4294967296", "from 1 to 4294967295"),
-        ("--id 3 --dir x", "there is no node 3"),
-        ("--id 32 --dir x", "32 is not a node id"),
-        ("--id", "--id needs a value"),
-        ("--dir x", "--id is missing"),
-        ("--id 0", "--dir is missing"),
-        ("--id 0 --dir x put", "--at, --session and commands need --client"),
-        ("--client --id 0", "--id, --dir, --key, --existing and --timeout are options of a node"),
-        ("--client --at 3", "there is no node 3"),
-        ("--client --session 3", "3 is not a session"),
-        ("--forever", "unknown option --forever"),
     ] {
-        let arguments = format!("--peers 127.0.0.1:7100,127.0.0.1:7101,127.0.0.1:7102 {wrong}");
-        let ended = run(&Vec::from_iter(arguments.split(' ')), b"").assert(2, &["usage: key_value"]);
+        let ended = run(&Vec::from_iter(["serve", "0"].into_iter().chain(wrong.split(' '))), b"").assert(2, &[]);
         assert_contains(ended.messages.lines().next().unwrap(), &[reason]);
     }
-    assert!(run(&["--help"], b"").assert(0, &[]).output.starts_with("usage: key_value"));
+    run(&["serve", "3"], b"").assert(2, &["there is no node 3"]);
+    run(&["client", "--at", "3"], b"").assert(2, &["there is no node 3"]);
+    run(&["client", "--peers", "127.0.0.1:7100,", "127.0.0.1:7101"], b"").assert(2, &["put the list in quotes"]);
 }
 
 #[test]
@@ -80,24 +70,23 @@ fn an_error_or_a_warning_at_the_start_names_what_it_concerns() {
         cases.extend(["lo", "1"].map(|zone| (format!("[fe80::7%{zone}]:7100"), "at [fe80::7%1]:7100".into())));
     }
     for (peers, reason) in cases {
-        start_and_stop(&peers, "no-start").assert(1, &[&reason]);
+        start_and_stop(&peers, "no-start").assert(2, &[&reason]);
     }
     let peer = format!("0.0.0.0:{}", ports[3]);
     start_and_stop(&format!("{free},{peer}"), "peer").assert(0, &[&format!("warning: {peer} stands for this machine")]);
 
-    let file = folder("file").join("file");
-    fs::write(&file, (0..32).collect::<Vec<u8>>()).unwrap();
-    let file = file.to_str().unwrap();
-    let ended = run(&["--peers", &free, "--id", "0", "--dir", file, "--key", file], b"stop\n");
-    assert_contains(&ended.messages, &[file, "--dir must be a folder"]);
+    let dir = folder("file");
+    fs::write(dir.join("node-0"), "").unwrap();
+    let ended = run(&["serve", "0", "--peers", &free, "--dir", dir.to_str().unwrap()], b"stop\n");
+    assert_contains(&ended.messages, &["node-0", "--dir must be a folder"]);
 }
 
 #[test]
 fn a_node_starts_with_the_shortest_and_the_longest_timeout() {
     let [port, ..] = free_ports();
     for timeout in ["1", "4294967295"] {
-        let folder = folder(&format!("timeout-{timeout}")).join("node");
-        let options = ["--peers", &local(port), "--id", "0", "--dir", folder.to_str().unwrap(), "--timeout", timeout];
+        let folder = folder(&format!("timeout-{timeout}"));
+        let options = ["serve", "0", "--peers", &local(port), "--dir", folder.to_str().unwrap(), "--timeout", timeout];
         run(&options, b"stop\n").assert(0, &["node 0 started"]);
     }
 }

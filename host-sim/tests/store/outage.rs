@@ -20,7 +20,7 @@ fn a_client_tells_each_reason_of_the_leader_once_and_names_dead_nodes() {
     let follower = MockNode::start(|_| Some("retry this node does not lead; ask node 1".into()));
     let dead = MockNode::start(|_| None);
     let peers = [&dead, &leader, &follower].map(|node| &*node.address).join(",");
-    let client = Client::start(&peers, 0);
+    let client = Client::start(&peers, 0, MOCK_TOKEN);
     client.send("members 0,1,3");
     // On a very slow machine, the first message can come before the first reply.
     let first = std::iter::repeat_with(|| client.message()).find(|message| message.contains("waits for")).unwrap();
@@ -56,22 +56,13 @@ fn a_command_that_was_sent_once_goes_on_in_another_session_which_is_closed_at_th
 
 #[test]
 fn a_command_that_may_have_been_applied_is_not_sent_in_another_session() {
-    let cases: [(&[_], &[_]); 4] = [
-        (&["", "lost"], &[]),
-        (&["retry the request is not complete yet", "lost"], &[]),
-        (&["lost a snapshot came before the response"], &[]),
-        (&["lost"], &["--session", "S9:5"]),
+    let cases: [&[_]; 3] = [
+        &["", "lost"],
+        &["retry the request is not complete yet", "lost"],
+        &["lost a snapshot came before the response"],
     ];
-    for (replies, options) in cases {
-        let ended = with_sessions(replies).run(options, b"add a 1\nadd a 2\n");
-        assert_eq!(ended.assert(1, &["the outcome of `add a 1` is unknown: see with `get a`"]).output, "");
+    for replies in cases {
+        let ended = with_sessions(replies).run(&[], b"add a 1\nadd a 2\n");
+        assert_eq!(ended.assert(2, &["the outcome of `add a 1` is unknown: see with `get a`"]).output, "");
     }
-}
-
-#[test]
-fn a_resumed_session_is_not_closed() {
-    let node = with_sessions(&["ok 1", "ok not found"]);
-    node.run(&["--session", "S9:5", "add", "a", "1"], b"");
-    node.run(&["get", "b"], b"");
-    assert_eq!(node.requests(2), ["in S9 5 add a 1", "get b"]);
 }

@@ -8,10 +8,6 @@ use serde_json::{Value, json};
 
 use crate::*;
 
-fn control(folder: &Path, command: &str) -> Ended {
-    run(&["--dir", folder.to_str().unwrap(), "--control", command], b"")
-}
-
 /// A folder and an address for node 0, which is a whole cluster unless it gets peers.
 struct Machine {
     folder: PathBuf,
@@ -25,9 +21,9 @@ impl Machine {
 
     /// Returns a command of the shell, in which `NODE` starts the node.
     fn shell(&self, script: &str) -> Command {
-        let node = format!("\"$KV\" --id 0 --dir log --timeout 100 --peers {}", self.address);
+        let node = format!("\"$KV\" serve 0 --without-commissioning --dir . --timeout 100 --peers {}", self.address);
         let mut command = Command::new("sh");
-        command.args(["-c", &script.replace("NODE", &node)]).env("KV", example("key_value", &[]).get_program());
+        command.args(["-c", &script.replace("NODE", &node)]).env("KV", quoring(&[]).get_program());
         command.current_dir(&self.folder).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
         command
     }
@@ -40,16 +36,20 @@ impl Machine {
     }
 
     fn control(&self, command: &str) -> Ended {
-        control(&self.folder.join("log"), command)
+        control(&self.folder, 0, command)
+    }
+
+    fn link(&self) -> Link {
+        Link::new(&self.address, Some(token_in(&self.folder)))
     }
 
     fn assert_serves(&self) {
-        assert_eq!(Client::start(&self.address, 0).execute("delete color"), "not found");
+        assert_eq!(Client::start(&self.address, 0, &token_in(&self.folder)).execute("delete color"), "not found");
     }
 
     /// Builds the library `./unkind.so`.
     fn make_unkind(&self) {
-        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/processes/unkind_system.c");
+        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/store/unkind_system.c");
         let script = format!("cc -Wall -Wextra -Werror -shared -fPIC -o unkind.so '{source}' -ldl");
         Ended::run(&mut self.shell(&script), b"").assert(0, &[]);
     }
@@ -77,7 +77,7 @@ fn nodes_that_are_restarted_in_turn_by_signals_hand_over_and_fail_no_command() {
         cluster.await_success(node);
         messages += &cluster.messages(node);
         cluster.restart(node);
-        until("it is ready", || control(&cluster.disk(node), "ready").code == 0);
+        until("it is ready", || cluster.control(node, "ready").code == 0);
     }
     assert_contains(&messages, &["transferred leadership"]);
     load.stop(&cluster);
@@ -100,30 +100,29 @@ fn a_node_runs_on_after_the_signals_of_a_terminal_and_of_rotated_logs() {
 #[test]
 fn a_node_is_not_spared_while_another_one_is_frozen_or_dead() {
     let mut cluster = Cluster::start();
-    let [first, second, third] = [0, 1, 2].map(|node| cluster.disk(node));
-    until("all are ready", || control(&first, "ready").code == 0);
+    until("all are ready", || cluster.control(0, "ready").code == 0);
     cluster.process(2).signal("STOP");
-    for folder in [&first, &second] {
-        control(folder, "stop --if-spare").assert(1, &["runs on", "node 2"]);
+    for node in [0, 1] {
+        cluster.control(node, "stop --if-spare").assert(2, &["runs on", "node 2"]);
     }
     cluster.kill(2);
-    control(&first, "ready --local").assert(0, &[]);
-    control(&first, "stop --if-spare").assert(1, &["runs on", "node 2"]);
+    cluster.control(0, "ready --local").assert(0, &[]);
+    cluster.control(0, "stop --if-spare").assert(2, &["runs on", "node 2"]);
 
     // It would end at once if it did not wait for node 2.
-    let mut ready = example("key_value", &["--dir", first.to_str().unwrap(), "--control", "ready"]);
+    let mut ready = quoring(&["control", "0", "--dir", cluster.folder.to_str().unwrap(), "ready"]);
     let mut ready = Process::start(&mut ready);
-    control(&second, "ready --local").assert(0, &[]);
+    cluster.control(1, "ready --local").assert(0, &[]);
     sleep(300);
     assert_eq!(ready.0.try_wait().unwrap(), None);
     cluster.restart(2);
     assert_eq!(ready.end(), Some(0));
-    until("it is spared", || control(&first, "stop --if-spare").code == 0);
+    until("it is spared", || cluster.control(0, "stop --if-spare").code == 0);
 
     // A script can still stop all nodes.
-    control(&second, "ready --local").assert(0, &[]);
-    assert_contains(&control(&second, "stop").assert(0, &[]).output, &["warning", "node 0"]);
-    control(&third, "stop").assert(0, &[]);
+    cluster.control(1, "ready --local").assert(0, &[]);
+    assert_contains(&cluster.control(1, "stop").assert(0, &[]).output, &["warning", "node 0"]);
+    cluster.control(2, "stop").assert(0, &[]);
     (0..3).for_each(|node| cluster.await_success(node));
 }
 
@@ -132,8 +131,8 @@ fn a_node_that_cannot_ask_the_others_is_ready_with_a_warning_but_is_not_spared()
     let cluster = Cluster::start();
     // A tap passes on only UDP.
     (0..3).for_each(|node| cluster.tap(node, |message| vec![message]));
-    assert_contains(&control(&cluster.disk(0), "ready").assert(0, &[]).output, &["is ready, but", "firewall"]);
-    control(&cluster.disk(0), "stop --if-spare").assert(1, &["runs on"]);
+    assert_contains(&cluster.control(0, "ready").assert(0, &[]).output, &["is ready, but", "firewall"]);
+    cluster.control(0, "stop --if-spare").assert(2, &["runs on"]);
 }
 
 #[test]
@@ -146,7 +145,7 @@ fn keys_fails_for_each_key_file_that_the_node_cannot_use() {
         ("cluster.key.old", "ln -s missing FILE"),
     ] {
         Ended::run(&mut machine.shell(&make.replace("FILE", name)), b"").assert(0, &[]);
-        machine.control("keys").assert(1, &["keeps its keys", name]);
+        machine.control("keys").assert(2, &["keeps its keys", name]);
         fs::remove_file(machine.folder.join(name)).unwrap();
     }
     machine.assert_serves();
@@ -158,7 +157,7 @@ fn whoever_can_read_the_key_can_read_the_new_one() {
     fs::write(&key, Vec::from_iter(0..32)).unwrap();
     fs::set_permissions(&key, fs::Permissions::from_mode(0o640)).unwrap();
     _ = chown(&key, Some(4711), Some(4712)); // only root can
-    run(&["--new-key", key.to_str().unwrap()], b"").assert(0, &[]);
+    run(&["serve", "--new-key", key.to_str().unwrap()], b"").assert(0, &[]);
     let access = |path| fs::metadata(path).map(|file| (file.uid(), file.gid(), file.mode())).unwrap();
     assert_eq!(access(key.with_extension("new")), access(key));
 }
@@ -167,11 +166,11 @@ fn whoever_can_read_the_key_can_read_the_new_one() {
 fn only_the_owner_can_command_a_node_also_in_a_deep_folder_and_after_a_crash() {
     let machine = Machine::new(&"deep".repeat(40));
     drop(machine.start("exec NODE"));
-    machine.control("status").assert(1, &["log/control", "check that the node runs"]);
+    machine.control("status").assert(2, &["node-0/control", "check that the node runs"]);
     let node = machine.start("umask 0; exec NODE </dev/null");
-    assert_eq!(fs::metadata(machine.folder.join("log/control")).unwrap().permissions().mode() & 0o777, 0o600);
+    assert_eq!(fs::metadata(machine.folder.join("node-0/control")).unwrap().permissions().mode() & 0o777, 0o600);
     assert_contains(&machine.control("keys").output, &["accepts no other"]);
-    machine.control("peer 1 127.0.0.1:1").assert(1, &["there is no node 1"]);
+    machine.control("peer 1 127.0.0.1:1").assert(2, &["there is no node 1"]);
     machine.control("stop").assert(0, &[]);
     assert_eq!(node.end(), Some(0));
 }
@@ -180,13 +179,13 @@ fn only_the_owner_can_command_a_node_also_in_a_deep_folder_and_after_a_crash() {
 fn the_status_for_monitoring_has_the_keys_of_the_guide_and_shows_a_missing_node() {
     let mut cluster = Cluster::with_timeout(None);
     let leader = cluster.leader();
-    let folder = cluster.disk(leader);
-    let status = || serde_json::from_str::<Value>(&control(&folder, "status --json").output).unwrap();
+    let folder = cluster.folder.clone();
+    let status = || serde_json::from_str::<Value>(&control(&folder, leader, "status --json").output).unwrap();
     until("all is well", || status()["tolerates_failure"] == true);
     assert_eq!(status()["voters"], json!([0, 1, 2]));
     for object in [status(), status()["peers"][0].take()] {
         for key in object.as_object().unwrap().keys() {
-            assert!(include_str!("../../guide/key-value-store.md").contains(&format!("`{key}`")), "{key}");
+            assert!(include_str!("../../../drivers/guide/key-value-store.md").contains(&format!("`{key}`")), "{key}");
         }
     }
     cluster.kill((leader + 1) % 3);
@@ -212,6 +211,8 @@ fn silent_clients_make_way_for_new_ones_and_active_ones_stay() {
     let mut node = machine.start("ulimit -n 64; exec NODE");
     let ask = |mut client: &TcpStream| client.write_all(b"version\n").and_then(|()| client.read_exact(&mut [0; 5]));
     let active = TcpStream::connect(&machine.address).unwrap();
+    let mut idle_with_token = machine.link();
+    assert_eq!(idle_with_token.execute("get color"), "ok not found");
     let mut silent = Vec::new();
     for _ in 0..100 {
         let client = TcpStream::connect(&machine.address).unwrap();
@@ -221,6 +222,7 @@ fn silent_clients_make_way_for_new_ones_and_active_ones_stay() {
         silent.push(client);
     }
     assert!(ask(&silent[0]).is_err());
+    assert!(idle_with_token.ask("version").is_some(), "strangers displace only each other");
     // In this table, timer 2 is that of keepalive.
     let ports = [active.peer_addr(), active.local_addr()].map(|address| address.unwrap().port());
     let row = format!(":{:04X} 0100007F:{:04X} 01 00000000:00000000 02:", ports[0], ports[1]);
@@ -233,7 +235,7 @@ fn silent_clients_make_way_for_new_ones_and_active_ones_stay() {
 fn no_refusal_repeats_a_control_character() {
     let machine = Machine::new("characters");
     let _node = machine.start("exec NODE");
-    let mut link = Link(machine.address.clone(), None);
+    let mut link = machine.link();
     for request in ["members 0#ok", "put a#b", "put a b#c", "add a 1#2", "in 1-1 1 add a 1#2", "o#k"] {
         for character in ["\r", "\x1B", "\x0B", "\u{85}", "\u{2028}"] {
             let reply = link.ask(request.replace('#', character)).unwrap();
@@ -257,7 +259,7 @@ fn a_log_does_not_start_on_another_machine() {
     let machine = Machine::new("clone");
     let start = |id| Ended::run(&mut machine.shell(&format!("echo {id} >id; NODE --machine-id id")), b"stop\n");
     start("first").assert(0, &[]);
-    start("clone").assert(1, &["names another machine"]);
+    start("clone").assert(2, &["names another machine"]);
     start("first").assert(0, &[]);
 }
 
@@ -272,7 +274,7 @@ fn the_id_of_a_machine_is_the_same_however_it_was_saved_and_an_empty_one_is_name
     for id in ["\u{feff}first\r\n", "first", "first\0"] {
         start(id).assert(0, &[]);
     }
-    start("\u{feff}\n").assert(1, &["--machine-id id is empty"]);
+    start("\u{feff}\n").assert(2, &["--machine-id id is empty"]);
     let unchecked = Ended::run(&mut machine.shell("NODE --machine-id /dev/null"), b"stop\n").assert(0, &[]);
     assert!(!unchecked.messages.contains("empty, so"));
 }
@@ -289,10 +291,10 @@ fn a_start_writes_little_and_a_refused_one_leaves_the_log_alone() {
     assert!(written < 100_000, "{written}");
     drop(node);
 
-    let log = fs::File::options().write(true).open(machine.folder.join("log/log")).unwrap();
+    let log = fs::File::options().write(true).open(machine.folder.join("node-0/log")).unwrap();
     log.set_modified(std::time::UNIX_EPOCH).unwrap();
     machine.write("id", "other");
-    Ended::run(&mut machine.shell("NODE --machine-id id"), b"").assert(1, &["names another machine"]);
+    Ended::run(&mut machine.shell("NODE --machine-id id"), b"").assert(2, &["names another machine"]);
     assert_eq!(log.metadata().unwrap().mtime(), 0);
 }
 
@@ -307,7 +309,7 @@ fn a_node_that_is_starting_sends_clients_on() {
     pipe.write_all(b"first").unwrap();
     drop(pipe);
     for request in ["open", "get color"] {
-        let reply = await_some("a reply", || Link(machine.address.clone(), None).ask(request));
+        let reply = await_some("a reply", || machine.link().ask(request));
         assert_contains(&reply, &["retry this node has not caught up", "waits for node 1"]);
     }
 }
@@ -345,9 +347,9 @@ fn a_failed_sync_is_reported_with_its_file_and_cause() {
     let mut node = machine.start("LD_PRELOAD=./unkind.so exec NODE");
     machine.assert_serves();
     machine.write("broken", "");
-    Link(machine.address.clone(), None).ask("open");
-    assert_contains(&messages_of(&mut node), &["log/log", "Input/output error"]);
-    assert_eq!(node.end(), Some(1));
+    machine.link().ask("open");
+    assert_contains(&messages_of(&mut node), &["node-0/log", "Input/output error"]);
+    assert_eq!(node.end(), Some(2));
 }
 
 /// The test runs itself again, with the library.
@@ -380,7 +382,7 @@ fn a_job_in_the_background_of_a_terminal_serves() {
 #[ignore = "needs systemd-analyze"]
 fn systemd_accepts_the_unit_of_the_guide() {
     let machine = Machine::new("unit");
-    let (_, rest) = include_str!("../../guide/key-value-store.md").split_once("```ini\n").unwrap();
+    let (_, rest) = include_str!("../../../drivers/guide/key-value-store.md").split_once("```ini\n").unwrap();
     let (unit, _) = rest.split_once("```").unwrap();
     // The program must exist.
     machine.write("quoring@.service", &unit.replace("/usr/local/bin/quoring", "/bin/true"));

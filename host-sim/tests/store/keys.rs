@@ -2,16 +2,16 @@
 
 use crate::*;
 
-/// Starts one of three nodes with this log and key, and stops it at once.
-fn start_and_stop(id: &str, log: &Path, key: &Path) -> Ended {
+/// Starts one of three nodes with this `--dir`, and stops it at once.
+fn start_and_stop(id: usize, dir: &Path) -> Ended {
     let peers = free_ports().map(local)[..3].join(",");
-    run(&["--peers", &peers, "--id", id, "--dir", log.to_str().unwrap(), "--key", key.to_str().unwrap()], b"stop\n")
+    run(&["serve", &id.to_string(), "--peers", &peers, "--dir", dir.to_str().unwrap()], b"stop\n")
 }
 
 #[test]
 fn a_key_is_the_same_as_bytes_as_hex_and_as_base64() {
     let folder = folder("key-forms");
-    let (log, key) = (folder.join("node"), folder.join("key"));
+    let key = folder.join("cluster.key");
     let bytes: Vec<u8> = (224..=255).collect();
     let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
     let base64 = "4OHi4+Tl5ufo6err7O3u7/Dx8vP09fb3+Pn6+/z9/v8=";
@@ -25,20 +25,20 @@ fn a_key_is_the_same_as_bytes_as_hex_and_as_base64() {
     ] {
         fs::write(&key, &content).unwrap();
         // The node checks the half for the cluster, and `--new-key` copies it.
-        start_and_stop("0", &log, &key).assert(0, &[]);
-        run(&["--new-key", key.to_str().unwrap()], b"").assert(0, &[]);
-        let new = fs::read(folder.join("key.new")).unwrap();
+        start_and_stop(0, &folder).assert(0, &[]);
+        run(&["serve", "--new-key", key.to_str().unwrap()], b"").assert(0, &[]);
+        let new = fs::read(folder.join("cluster.key.new")).unwrap();
         assert!(new[..16] != bytes[..16] && new[16..] == bytes[16..], "{new:x?}");
-        fs::remove_file(folder.join("key.new")).unwrap();
+        fs::remove_file(folder.join("cluster.key.new")).unwrap();
     }
 }
 
 #[test]
 fn a_file_that_is_no_key_is_refused_with_its_path_before_a_log_is_created() {
     let folder = folder("no-key");
-    let (log, key) = (folder.join("node"), folder.join("key"));
-    let check = |key: &Path, reason: &str| {
-        start_and_stop("0", &log, key).assert(1, &[key.to_str().unwrap(), reason]);
+    let (log, key) = (folder.join("node-0"), folder.join("cluster.key"));
+    let check = |reason: &str| {
+        start_and_stop(0, &folder).assert(2, &[key.to_str().unwrap(), reason]);
         assert!(!log.exists());
     };
     for (content, reason) in [
@@ -49,23 +49,23 @@ fn a_file_that_is_no_key_is_refused_with_its_path_before_a_log_is_created() {
         (vec![7; 1 << 20], "more than 1024 bytes"),
     ] {
         fs::write(&key, content).unwrap();
-        check(&key, reason);
+        check(reason);
     }
-    check(&folder, "is a folder");
-    check(&key.join("below-a-file"), "the key");
+    fs::remove_file(&key).and_then(|()| fs::create_dir(&key)).unwrap();
+    check("is a folder");
 }
 
 #[test]
 fn an_empty_log_of_another_key_may_be_deleted() {
     let folder = folder("late-key");
-    let (log, key) = (folder.join("node"), folder.join("key"));
-    start_and_stop("1", &log, &key).assert(0, &[]);
+    let (log, key) = (folder.join("node-1"), folder.join("cluster.key"));
+    start_and_stop(1, &folder).assert(0, &[]);
     fs::write(&key, (0..32).collect::<Vec<u8>>()).unwrap();
     let files = ["log", "lock"].map(|name| log.join(name));
     let advice = format!("safe to delete {} and {}", files[0].display(), files[1].display());
-    start_and_stop("1", &log, &key).assert(1, &["The log is empty", &advice]);
+    start_and_stop(1, &folder).assert(2, &["The log is empty", &advice]);
     files.iter().for_each(|file| fs::remove_file(file).unwrap());
-    start_and_stop("1", &log, &key).assert(0, &[]);
+    start_and_stop(1, &folder).assert(0, &[]);
 }
 
 #[test]
@@ -75,11 +75,16 @@ fn a_log_with_data_is_kept_if_the_key_or_the_id_is_wrong() {
     assert_eq!(cluster.ask(0, "get color"), "ok value green");
     let node = cluster.leader();
     cluster.kill(node);
-    let [log, key, other] = [&format!("node-{node}"), "cluster.key", "other"].map(|name| cluster.folder.join(name));
-    fs::write(&other, (0..32).collect::<Vec<u8>>()).unwrap();
-    for (id, key, cause) in [(node, other, "Probably the key file"), ((node + 1) % 3, key, "Probably the id")] {
-        let ended = start_and_stop(&id.to_string(), &log, &key);
-        assert!(!ended.assert(1, &[cause, "so keep it"]).messages.contains("delete"));
+    let other = cluster.folder.join("other");
+    fs::create_dir(&other).unwrap();
+    let right_key = fs::read(cluster.folder.join("cluster.key")).unwrap();
+    for (id, key, cause) in
+        [(node, Vec::from_iter(0..32), "Probably the key file"), ((node + 1) % 3, right_key, "Probably the id")]
+    {
+        let moved = other.join(format!("node-{id}"));
+        fs::write(other.join("cluster.key"), key).and_then(|()| fs::rename(cluster.disk(node), &moved)).unwrap();
+        assert!(!start_and_stop(id, &other).assert(2, &[cause, "so keep it"]).messages.contains("delete"));
+        fs::rename(moved, cluster.disk(node)).unwrap();
     }
     cluster.restart(node);
     assert_eq!(cluster.ask(node, "get color"), "ok value green");
@@ -90,8 +95,9 @@ fn a_log_with_data_is_kept_if_the_key_or_the_id_is_wrong() {
 #[test]
 fn the_key_is_replaced_while_the_cluster_runs() {
     let mut cluster = Cluster::start();
-    let client = cluster.client(0);
-    assert_eq!(client.execute("add steps 1"), "1");
+    assert_eq!(cluster.run("add steps 1").output, "1\n");
+    let mut with_old_token = cluster.link(0);
+    assert_eq!(with_old_token.execute("get steps"), "ok value 1");
     let [key, new, old] = ["cluster.key", "cluster.key.new", "cluster.key.old"].map(|name| cluster.folder.join(name));
     let first = fs::read(&key).unwrap();
     let finish_step = |cluster: &mut Cluster, message: &str| {
@@ -102,17 +108,19 @@ fn the_key_is_replaced_while_the_cluster_runs() {
                 cluster.process(node).tell(b"keys\n");
                 cluster.await_message(node, message);
             }
-            cluster.expect("get steps", &format!("ok value {}", client.execute("add steps 1")));
+            cluster.expect("get steps", &format!("ok value {}", cluster.run("add steps 1").output.trim()));
         }
     };
-    let begin = || run(&["--new-key", key.to_str().unwrap()], b"");
-    assert!(begin().output.contains("3. Delete"));
+    let begin = || run(&["serve", "--new-key", key.to_str().unwrap()], b"");
+    assert!(begin().output.contains("Then delete"));
     assert!(begin().messages.contains("finish that replacement"));
     finish_step(&mut cluster, "cluster.key.new");
     fs::rename(&key, &old).and_then(|()| fs::rename(&new, &key)).unwrap();
     finish_step(&mut cluster, "cluster.key.old");
+    assert!(with_old_token.execute("get steps").starts_with("ok "));
     fs::remove_file(&old).unwrap();
     finish_step(&mut cluster, "accepts no other");
+    assert!(with_old_token.execute("get steps").starts_with("refused the token"));
 
     // The old key is of no use now, also with the nodes that have not restarted.
     let right = fs::read(&key).unwrap();

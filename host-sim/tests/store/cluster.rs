@@ -1,4 +1,4 @@
-//! Node processes of the example: three, and sometimes a fourth one.
+//! Node processes: three, and sometimes a fourth one.
 
 use quoring::ClusterId;
 use quoring::store::file::{FileLog, FileSize};
@@ -13,6 +13,8 @@ pub(crate) struct Cluster {
     /// The folder with everything that the nodes write.
     pub(crate) folder: PathBuf,
     pub(crate) addresses: Vec<String>,
+    /// Whether blank nodes wait for the command `commission`.
+    needs_commission: bool,
     /// The election timeout in milliseconds, unless it is the default.
     timeout: Option<u32>,
     nodes: [Option<Process>; 4],
@@ -22,6 +24,14 @@ impl Cluster {
     /// Starts nodes that elect a leader quickly. On a busy machine, they may elect another one.
     pub(crate) fn start() -> Self {
         Self::with_timeout(QUICK)
+    }
+
+    /// Starts nodes with default settings, but a short timeout.
+    pub(crate) fn before_commissioning() -> Self {
+        let mut cluster = Self::new(QUICK);
+        cluster.needs_commission = true;
+        cluster.restart_all();
+        cluster
     }
 
     pub(crate) fn with_timeout(timeout: Option<u32>) -> Self {
@@ -48,7 +58,7 @@ impl Cluster {
     fn new(timeout: Option<u32>) -> Self {
         let [ports @ .., _] = free_ports();
         let (folder, addresses) = (folder(&ports[0].to_string()), ports.map(local).into());
-        Self { folder, addresses, timeout, nodes: Default::default() }
+        Self { folder, addresses, needs_commission: false, timeout, nodes: Default::default() }
     }
 
     pub(crate) fn disk(&self, node: usize) -> PathBuf {
@@ -77,10 +87,11 @@ impl Cluster {
     /// Kills a node if it runs, and starts it.
     pub(crate) fn restart(&mut self, node: usize) {
         self.kill(node);
-        let mut command = example("key_value", &["--id", &node.to_string(), "--peers", &self.addresses.join(",")]);
+        let mut command = quoring(&["serve", &node.to_string(), "--peers", &self.addresses.join(",")]);
+        command.args((!self.needs_commission).then_some("--without-commissioning"));
         command.args(self.timeout.iter().flat_map(|timeout| ["--timeout".into(), timeout.to_string()]));
         let messages = fs::File::create(self.disk(node).with_extension("txt")).unwrap();
-        self.nodes[node] = Some(Process::start(command.arg("--dir").arg(self.disk(node)).stderr(messages)));
+        self.nodes[node] = Some(Process::start(command.arg("--dir").arg(&self.folder).stderr(messages)));
     }
 
     /// Kills all nodes, and then starts the first three.
@@ -149,17 +160,22 @@ impl Cluster {
 
     /// Starts a client that connects to this node first.
     pub(crate) fn client(&self, node: usize) -> Client {
-        Client::start(&self.addresses.join(","), node)
+        Client::start(&self.addresses.join(","), node, &token_in(&self.folder))
     }
 
     /// Runs a client with these arguments until it ends.
     pub(crate) fn run(&self, arguments: &str) -> Ended {
         let peers = self.addresses.join(",");
-        run(&Vec::from_iter(["--client", "--peers", &peers].into_iter().chain(arguments.split(' '))), b"")
+        let mut client = quoring(&["client", "--peers", &peers, "--dir", self.folder.to_str().unwrap()]);
+        Ended::run(client.args(arguments.split(' ')), b"")
+    }
+
+    pub(crate) fn control(&self, node: usize, command: &str) -> Ended {
+        control(&self.folder, node, command)
     }
 
     pub(crate) fn link(&self, node: usize) -> Link {
-        Link(self.addresses[node].clone(), None)
+        Link::new(&self.addresses[node], Some(token_in(&self.folder)))
     }
 
     /// Sends a line to a node until the reply is not `retry`, and returns the reply.

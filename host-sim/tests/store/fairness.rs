@@ -72,9 +72,10 @@ fn each_of_400_clients_learns_the_outcome_of_its_command() {
     let mut cluster = Cluster::with_timeout(None);
     cluster.open(0);
     cluster.kill_all();
-    let peers = cluster.addresses.join(",");
+    let (peers, token) = (cluster.addresses.join(","), token_in(&cluster.folder));
     let start = |client: u64| {
-        let mut command = example("key_value", &["--client", "--peers", &peers, "--at", &(client % 3).to_string()]);
+        let mut command = quoring(&["client", "--peers", &peers, "--at", &(client % 3).to_string()]);
+        command.env("QUORING_TOKEN", &token);
         // With more pipes for each client, the test could exceed the limit for open files.
         Process::start(command.args(["add", "count", "1"]).stdin(Stdio::null()).stderr(Stdio::null()))
     };

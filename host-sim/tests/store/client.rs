@@ -1,30 +1,36 @@
-//! Processes of the examples, direct connections to the client port of a node, and a mock of it.
+//! Processes of `quoring`, direct connections to the client port of a node, and a mock of it.
+
+use quoring::transport::sealed::{Cipher, SipMac24};
 
 use crate::*;
 
-/// Returns the command for an example, which `cargo test --workspace` has built.
-pub(crate) fn example(name: &str, arguments: &[&str]) -> Command {
-    let file = std::path::Path::new("examples").join(name).with_extension(std::env::consts::EXE_EXTENSION);
-    let example = std::env::current_exe().unwrap().ancestors().map(|folder| folder.join(&file)).find(|it| it.exists());
-    let example = example.unwrap_or_else(|| panic!("run: cargo build -p quoring --example {name}"));
-    let mut command = Command::new(example);
+/// The token of clients that talk to a [`MockNode`].
+pub(crate) const MOCK_TOKEN: &str = "0123456789abcdef0123456789abcdef";
+
+pub(crate) fn quoring(arguments: &[&str]) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_quoring"));
     command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
 }
 
-/// A process that is killed when this is dropped.
-pub(crate) struct Process(pub(crate) Child);
+/// Runs `quoring` with this standard input until it ends.
+pub(crate) fn run(arguments: &[&str], input: &[u8]) -> Ended {
+    Ended::run(&mut quoring(arguments), input)
+}
+
+/// Gives a command to the node with this id and `--dir`.
+pub(crate) fn control(dir: &Path, node: usize, command: &str) -> Ended {
+    Ended::run(quoring(&["control", &node.to_string(), "--dir", dir.to_str().unwrap()]).args(command.split(' ')), b"")
+}
+
+/// Returns the token for the key in this folder. Clients store it, so it must never change.
+pub(crate) fn token_in(dir: &Path) -> String {
+    let key = await_some("the key", || fs::read(dir.join("cluster.key")).ok());
+    let token = SipMac24.derive(key.first_chunk().unwrap(), b"the token of the store's clients");
+    format!("{:032x}", u128::from_be_bytes(token))
+}
 
 impl Process {
-    pub(crate) fn start(command: &mut Command) -> Self {
-        Self(command.spawn().unwrap())
-    }
-
-    /// Writes to its standard input.
-    pub(crate) fn tell(&self, input: impl AsRef<[u8]>) {
-        self.0.stdin.as_ref().unwrap().write_all(input.as_ref()).unwrap();
-    }
-
     /// Sends it the signal with this name.
     #[cfg(target_os = "linux")]
     pub(crate) fn signal(&self, name: &str) {
@@ -37,17 +43,6 @@ impl Process {
     }
 }
 
-impl Drop for Process {
-    fn drop(&mut self) {
-        _ = self.0.kill().and_then(|()| self.0.wait());
-    }
-}
-
-/// Runs `key_value` with this standard input until it ends.
-pub(crate) fn run(arguments: &[&str], input: &[u8]) -> Ended {
-    Ended::run(&mut example("key_value", arguments), input)
-}
-
 /// A client process that reads commands.
 pub(crate) struct Client {
     pub(crate) process: Process,
@@ -57,9 +52,9 @@ pub(crate) struct Client {
 
 impl Client {
     /// Starts a client that connects to node `first` first.
-    pub(crate) fn start(peers: &str, first: usize) -> Self {
-        let mut command = example("key_value", &["--client", "--peers", peers, "--at", &first.to_string()]);
-        let mut process = Process::start(&mut command);
+    pub(crate) fn start(peers: &str, first: usize, token: &str) -> Self {
+        let mut command = quoring(&["client", "--peers", peers, "--at", &first.to_string()]);
+        let mut process = Process::start(command.env("QUORING_TOKEN", token));
         let (responses, messages) = (lines_of(process.0.stdout.take()), lines_of(process.0.stderr.take()));
         Self { process, responses, messages }
     }
@@ -84,24 +79,36 @@ impl Client {
     }
 }
 
-pub(crate) fn lines_of(output: Option<impl io::Read + Send + 'static>) -> Receiver<String> {
-    let ((sender, receiver), lines) = (channel(), BufReader::new(output.unwrap()).lines());
-    thread::spawn(move || lines.map_while(Result::ok).try_for_each(|line| sender.send(line)));
-    receiver
+/// A connection to the node at an address. It is opened when it is needed.
+pub(crate) struct Link {
+    address: String,
+    token: Option<String>,
+    stream: Option<BufReader<TcpStream>>,
 }
 
-/// A connection to the node at an address. It is opened when it is needed.
-pub(crate) struct Link(pub(crate) String, pub(crate) Option<BufReader<TcpStream>>);
-
 impl Link {
+    pub(crate) fn new(address: &str, token: Option<String>) -> Self {
+        Self { address: address.into(), token, stream: None }
+    }
+
     /// Sends a line and returns the reply; `None` if the connection fails.
     pub(crate) fn ask(&mut self, line: impl AsRef<[u8]>) -> Option<String> {
-        let mut stream = self.1.take().or_else(|| TcpStream::connect(&self.0).ok().map(BufReader::new))?;
+        self.ask_bytes(line.as_ref())
+    }
+
+    fn ask_bytes(&mut self, line: &[u8]) -> Option<String> {
+        if self.stream.is_none() {
+            self.stream = Some(BufReader::new(TcpStream::connect(&self.address).ok()?));
+            if let Some(token) = &self.token {
+                self.ask_bytes(format!("auth {token}").as_bytes())?;
+            }
+        }
+        let mut stream = self.stream.take()?;
         let (socket, mut reply) = (stream.get_mut(), String::new());
         socket.set_read_timeout(Some(TIMEOUT)).and(socket.set_nodelay(true)).ok()?;
-        socket.write_all(&[line.as_ref(), b"\n"].concat()).ok()?;
+        socket.write_all(&[line, b"\n"].concat()).ok()?;
         stream.read_line(&mut reply).ok().filter(|_| reply.ends_with('\n'))?;
-        self.1 = Some(stream);
+        self.stream = Some(stream);
         Some(reply.trim_end().into())
     }
 
@@ -127,6 +134,10 @@ impl MockNode {
         thread::spawn(move || {
             for client in listener.incoming().flatten() {
                 for request in BufReader::new(&client).lines().map_while(Result::ok) {
+                    if request == format!("auth {MOCK_TOKEN}") {
+                        _ = writeln!(&client, "ok authenticated");
+                        continue;
+                    }
                     _ = sender.send(request.clone());
                     let Some(reply) = reply(&request) else { break };
                     _ = (&client).write_all(format!("{reply}\n").as_bytes());
@@ -138,7 +149,8 @@ impl MockNode {
 
     /// Runs a client of this server until it ends.
     pub(crate) fn run(&self, arguments: &[&str], input: &[u8]) -> Ended {
-        run(&[&["--client", "--peers", &self.address], arguments].concat(), input)
+        let mut client = quoring(&["client", "--peers", &self.address]);
+        Ended::run(client.args(arguments).env("QUORING_TOKEN", MOCK_TOKEN), input)
     }
 
     pub(crate) fn requests(&self, count: usize) -> Vec<String> {

@@ -1,5 +1,4 @@
-//! The example `key_value` as three processes with clients, while nodes are killed, moved and
-//! stopped.
+//! Three processes with clients, while nodes are killed, moved and stopped.
 
 use quoring_kit::Random;
 
@@ -106,12 +105,10 @@ fn a_repeated_command_gets_its_first_response_on_every_node_until_its_session_ex
     cluster.expect(&format!("in {session} 2 put count 7"), "ok replaced");
     let lost = "lost a snapshot or a later command of the session came before the response";
     cluster.expect(&first, &format!("{lost}; the command may or may not have been applied"));
-    (0..2).for_each(|_| assert_eq!(cluster.run(&format!("--session {session}:3 add count 1")).output, "8\n"));
+    cluster.expect(&format!("in {session} 3 add count 1"), "ok 8");
 
     (0..64).for_each(|number| drop(cluster.open(number % 3)));
     cluster.expect(&format!("in {session} 4 add count 1"), "lost the session has expired; open another one");
-    let ended = cluster.run(&format!("--session {session}:4 add count 1")).assert(1, &["is unknown"]);
-    assert!(ended.messages.starts_with("the session has expired"), "{ended:?}");
     cluster.expect("get count", "ok value 8");
 }
 
@@ -231,5 +228,5 @@ fn invalid_requests_are_refused_with_a_reason() {
     client.send("put color");
     assert!(client.message().starts_with("refused: usage: put KEY VALUE"));
     assert_eq!(client.execute("put color green"), "created");
-    assert_eq!(client.process.end(), Some(1));
+    assert_eq!(client.process.end(), Some(2));
 }
