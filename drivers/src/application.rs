@@ -172,8 +172,8 @@ impl<const SIZE: usize> Application for ByteState<SIZE> {
     }
 }
 
-/// Checks the bytes of a snapshot that this firmware does not read. Later firmware may have appended
-/// fields, which are no loss while they are zero.
+/// Checks the bytes of a snapshot that this firmware does not read. Later firmware may have
+/// appended fields, which are no loss while they are zero.
 pub(crate) fn check_unread(bytes: &[u8]) -> Result<(), RestoreError> {
     if bytes.iter().all(|&byte| byte == 0) { Ok(()) } else { Err(RestoreError::Refused) }
 }

@@ -1,5 +1,5 @@
-//! The node for Linux below `Service` and `quoring serve`: a log in a folder, encrypted UDP, and the
-//! id of the machine.
+//! The node for Linux below `Service` and `quoring serve`: a log in a folder, encrypted UDP, and
+//! the id of the machine.
 
 use std::boxed::Box;
 use std::fmt;
@@ -53,7 +53,7 @@ pub enum HostError {
 }
 
 /// A node that has started, with its application's handle and its tasks.
-pub type Started<P, const PEERS: usize> = (Node<'static, P>, Committed<'static, P>, Runner<'static, P, PEERS>);
+pub type HostNode<P, const PEERS: usize> = (Node<'static, P>, Committed<'static, P>, Runner<'static, P, PEERS>);
 
 impl<U: Transport + 'static, C: Clock + Clone + 'static, const FRAME: usize> HostParts<U, C, FRAME> {
     /// Reads the log, and starts the node. Its ring has `RING` units, and `BATCH` bytes of commands
@@ -63,7 +63,7 @@ impl<U: Transport + 'static, C: Clock + Clone + 'static, const FRAME: usize> Hos
     /// See [`HostError`].
     pub fn start<const PEERS: usize, const RING: usize, const BATCH: usize>(
         self,
-    ) -> Result<Started<Host<U, C, PEERS, FRAME>, PEERS>, HostError> {
+    ) -> Result<HostNode<Host<U, C, PEERS, FRAME>, PEERS>, HostError> {
         let Self { config, log, udp, clock, keys: (key, other_key), machine_id } = self;
         let transport = Sealed::new(udp, clock.clone(), &config, AesCcm, key).map_err(HostError::Link)?;
         transport.set_keys(key, other_key).map_err(HostError::Link)?;

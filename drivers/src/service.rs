@@ -1,5 +1,5 @@
-//! A complete node for a program on `tokio` or any other executor: a log in a folder, encrypted UDP,
-//! and your application. [Tokio service](crate::guide::tokio) shows a complete program.
+//! A complete node for a program on `tokio` or any other executor: a log in a folder, encrypted
+//! UDP, and your application. [Tokio service](crate::guide::tokio) shows a complete program.
 
 mod jobs;
 mod locked;

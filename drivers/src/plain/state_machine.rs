@@ -217,7 +217,8 @@ impl<'e> PlainEntry<'e> {
     }
 }
 
-/// As an [`Application`] does, it refuses a shorter state, and a longer one unless the rest is zero.
+/// As an [`Application`] does, it refuses a shorter state, and a longer one unless the rest is
+/// zero.
 impl<const SIZE: usize> StateMachine for ByteState<SIZE> {
     fn apply(&mut self, entry: &PlainEntry<'_>) -> Response {
         Application::apply(self, entry.command)

@@ -12,7 +12,7 @@ use embassy_sync::blocking_mutex::raw::NoopRawMutex;
 use embassy_sync::signal::Signal;
 use quoring::event_loop::{EventLoop, TcpListener};
 
-use super::service::{Peer, Service};
+use super::service::{Caller, Service};
 
 /// The largest number of connections.
 const MOST: usize = 10_000;
@@ -25,7 +25,7 @@ const QUIET: Duration = Duration::from_secs(60);
 
 /// What the listener shares with the task of a connection.
 struct OpenConnection {
-    peer: Peer,
+    caller: Caller,
     must_close: Signal<NoopRawMutex, ()>,
     is_closed: Signal<NoopRawMutex, ()>,
 }
@@ -53,20 +53,20 @@ pub(super) async fn accept(event_loop: &EventLoop, mut clients: TcpListener, ser
         };
         if open.borrow().len() >= limit {
             warn(format!("the node has {limit} connections, and closes silent ones; check its limit of open files"));
-            let most_silent = open.borrow().values().min_by_key(|other| other.peer.rank()).cloned();
+            let most_silent = open.borrow().values().min_by_key(|other| other.caller.rank()).cloned();
             if let Some(other) = most_silent {
                 other.must_close.signal(());
                 other.is_closed.wait().await;
             }
         }
-        let peer = Peer::new(address.ip());
-        let connection = Rc::new(OpenConnection { peer, must_close: Signal::new(), is_closed: Signal::new() });
+        let caller = Caller::new(address.ip());
+        let connection = Rc::new(OpenConnection { caller, must_close: Signal::new(), is_closed: Signal::new() });
         number += 1;
         open.borrow_mut().insert(number, Rc::clone(&connection));
         let open = Rc::clone(&open);
         let service = service.clone();
         event_loop.spawn(async move {
-            select(connection.must_close.wait(), service.serve(client, &connection.peer)).await;
+            select(connection.must_close.wait(), service.serve(client, &connection.caller)).await;
             open.borrow_mut().remove(&number);
             connection.is_closed.signal(());
         });

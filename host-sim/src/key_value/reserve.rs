@@ -1,8 +1,8 @@
 //! Whether the cluster can spare a node.
 //!
 //! A follower hears only its leader, and a leader detects a missing node only after a timeout. So
-//! the node sends each voter `get ready`, which needs no token. A voter that replies `ok` is running,
-//! has a leader and has caught up, whatever its version.
+//! the node sends each voter `get ready`, which needs no token. A voter that replies `ok` is
+//! running, has a leader and has caught up, whatever its version.
 
 use std::sync::mpsc;
 use std::thread;

@@ -81,14 +81,14 @@ pub(crate) struct Service {
 }
 
 /// What the node knows about the client of a connection.
-pub(super) struct Peer {
+pub(super) struct Caller {
     address: IpAddr,
     /// The token that it has presented. A key rotation can end its validity.
     token: Cell<Option<Token>>,
     last_request: Cell<Instant>,
 }
 
-impl Peer {
+impl Caller {
     pub(super) fn new(address: IpAddr) -> Self {
         Self { address, token: Cell::new(None), last_request: Cell::new(Instant::now()) }
     }
@@ -126,12 +126,12 @@ impl Service {
     }
 
     /// Serves a client until it leaves, and notes the time of each request.
-    pub(super) async fn serve(&self, client: TcpStream, peer: &Peer) -> io::Result<()> {
+    pub(super) async fn serve(&self, client: TcpStream, caller: &Caller) -> io::Result<()> {
         let (mut client, mut line) = (BufReader::new(client), Vec::new());
         while read_line(&mut client, &mut line).await? {
-            peer.last_request.set(Instant::now());
+            caller.last_request.set(Instant::now());
             let reply = if line.ends_with(b"\n") {
-                self.reply(&line, peer).await
+                self.reply(&line, caller).await
             } else {
                 while read_line(&mut client, &mut line).await? && !line.ends_with(b"\n") {}
                 Err(refuse(format!("the line is longer than {LINE_LIMIT} bytes or has no end")))
@@ -147,7 +147,7 @@ impl Service {
         Ok(())
     }
 
-    async fn reply(&self, line: &[u8], peer: &Peer) -> Result<String, Failure> {
+    async fn reply(&self, line: &[u8], caller: &Caller) -> Result<String, Failure> {
         let line = str::from_utf8(line).map_err(|_| refuse("the line is not valid UTF-8"))?;
         // Editors on Windows begin a file with a byte order mark.
         let line = line.trim_start_matches(MARK).trim();
@@ -155,13 +155,13 @@ impl Service {
         match (word, rest.trim()) {
             ("version", "") => Ok(VERSION.to_string()),
             ("status", "") => Ok(status::line(self.node)),
-            ("auth", token) => self.authenticate(peer, token),
+            ("auth", token) => self.authenticate(caller, token),
             // Other nodes send this to find out whether this one works, and get no value.
-            ("get", "ready") if self.check_access(peer).is_err() => {
+            ("get", "ready") if self.check_access(caller).is_err() => {
                 self.await_read().await?;
                 Ok("hidden, because this connection has no valid token".into())
             }
-            _ if let Err(refusal) = self.check_access(peer) => Err(refusal),
+            _ if let Err(refusal) = self.check_access(caller) => Err(refusal),
             ("open", "") => {
                 self.await_start().await?;
                 Ok(self.with_timeout(self.node.session()).await?.id().to_string())
@@ -200,26 +200,26 @@ impl Service {
     }
 
     /// Handles `auth`. Without a token, the client only asks whether it may send one.
-    fn authenticate(&self, peer: &Peer, token: &str) -> Result<String, Failure> {
-        self.check_machine(peer)?;
+    fn authenticate(&self, caller: &Caller, token: &str) -> Result<String, Failure> {
+        self.check_machine(caller)?;
         if token.is_empty() {
             return Ok("send the token".into());
         }
-        peer.token.set(token.parse().ok().filter(|token: &Token| token.is_accepted()));
-        self.check_access(peer).map(|()| "authenticated".into())
+        caller.token.set(token.parse().ok().filter(|token: &Token| token.is_accepted()));
+        self.check_access(caller).map(|()| "authenticated".into())
     }
 
-    fn check_machine(&self, peer: &Peer) -> Result<(), Failure> {
-        if self.only_at.is_some_and(|own| !is_local(own, peer.address)) {
+    fn check_machine(&self, caller: &Caller) -> Result<(), Failure> {
+        if self.only_at.is_some_and(|own| !is_local(own, caller.address)) {
             let way_out = "run the client there, use a tunnel, or start the node with --unencrypted-remote-clients";
             return Err(refuse(format!("this node serves only its own machine: {way_out}")));
         }
         Ok(())
     }
 
-    fn check_access(&self, peer: &Peer) -> Result<(), Failure> {
-        self.check_machine(peer)?;
-        if !peer.token.get().is_some_and(Token::is_accepted) {
+    fn check_access(&self, caller: &Caller) -> Result<(), Failure> {
+        self.check_machine(caller)?;
+        if !caller.token.get().is_some_and(Token::is_accepted) {
             let id = self.node.status().id;
             return Err(refuse(format!(
                 "the token is missing or wrong: first send `auth TOKEN`, with the result of `quoring control {id} token`"

@@ -194,6 +194,10 @@ impl StateMachine for Observed<'_> {
         self.state.begin_save(snapshot);
     }
 
+    fn begin_digest(&mut self, snapshot: &SnapshotContext) {
+        self.state.begin_digest(snapshot);
+    }
+
     fn check_save(&self) -> Result<(), SaveError> {
         self.state.check_save()
     }

@@ -24,8 +24,8 @@ impl Application for Pumps {
         self.0 = self.0.map(|until| until.filter(|until| *until > now));
     }
 
-    async fn save(&self, _: &mut impl StateWriter) -> Result<(), SaveError> {
-        unreachable!("the log is short")
+    async fn save(&self, state: &mut impl StateWriter) -> Result<(), SaveError> {
+        state.write(format!("{:?}", self.0).as_bytes()).await
     }
 
     async fn restore(&mut self, _: &mut impl StateReader) -> Result<(), RestoreError> {

@@ -156,12 +156,12 @@ fn a_slice_gives_back_the_pieces_that_a_vector_took() {
 }
 
 #[test]
-fn pieces_that_the_application_leaves_over_are_ignored() {
-    let (cluster, expected) = with_snapshots(&Table::new(1000, 100));
+fn data_that_the_application_leaves_over_halts_the_node() {
+    let (cluster, _) = with_snapshots(&Table::new(1000, 100));
     let [_, node, _] = cluster.roles();
     let view = start(node, Table::new(300, 100));
-    catch_up(node);
-    assert_eq!(view.bytes.take(), expected[..300]);
+    idle();
+    assert_eq!(view.error.get(), Some(UpdateError::Halted(Halt::StateRefused)));
 }
 
 /// Only the checksum at the end of the snapshot shows the damage.

@@ -1,10 +1,10 @@
 //! Whether commands get into the log.
 //!
 //! An output may be on only while a command can switch it off. But heartbeats renew the lease even
-//! if no entry commits. So a node is *blocked*, and unhealthy, if its log stays full. So is a leader
-//! whose entry does not commit, as when the other logs are full. Both are normal during a snapshot
-//! or a catch-up, so they are tolerated for a while. They are not normal if the node has failed to
-//! save a snapshot, because nothing else frees space.
+//! if no entry commits. So a node is *blocked*, and unhealthy, if its log stays full. So is a
+//! leader whose entry does not commit, as when the other logs are full. Both are normal during a
+//! snapshot or a catch-up, so they are tolerated for a while. They are not normal if the node has
+//! failed to save a snapshot, because nothing else frees space.
 
 use crate::base::types::{Duration, Instant, LogIndex};
 use crate::raft::Raft;

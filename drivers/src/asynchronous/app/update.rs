@@ -131,10 +131,12 @@ impl<P: Platform> Committed<'_, P> {
 impl<P: Platform> Restore<'_, '_, P> {
     /// Finishes, unless the application has left data unread.
     async fn check_rest_and_finish(mut self) -> Result<(), RestoreError> {
-        let mut rest = [0; 16];
+        let (mut rest, mut checked) = ([0; 16], Ok(()));
+        // Only the checksum at the end tells damage from unknown data.
         while self.read(&mut rest).await? > 0 {
-            check_unread(&rest)?;
+            checked = checked.and(check_unread(&rest));
         }
+        checked?;
         self.finish()
     }
 }

@@ -9,7 +9,7 @@ use quoring_ring::Expected;
 use super::cipher::{Cipher, SipMac, with_text};
 
 /// AEAD_AES_128_CCM_8 (RFC 6655). Unlike GCM, it is safe with tags of 8 bytes.
-type Aead = Ccm<Aes128, U8, U12>;
+type Ccm8 = Ccm<Aes128, U8, U12>;
 
 /// Authentication and encryption with AES-128-CCM, for hosts. Only the length of a message and the
 /// ids of its sender and receiver can be seen.
@@ -30,14 +30,14 @@ impl Cipher for AesCcm {
 
     fn seal(&self, key: &[u8; 16], message: &mut [u8]) -> [u8; 8] {
         let tag = with_text(message, |text, [nonce @ .., _, _, _, _]| {
-            Aead::new(key.into()).encrypt_inout_detached(&nonce.into(), &[], InOutBuf::from(text)).ok()
+            Ccm8::new(key.into()).encrypt_inout_detached(&nonce.into(), &[], InOutBuf::from(text)).ok()
         });
         tag.expected().map_or([0; 8], Into::into)
     }
 
     fn open(&self, key: &[u8; 16], message: &mut [u8], tag: &[u8; 8]) -> bool {
         let opened = with_text(message, |text, [nonce @ .., _, _, _, _]| {
-            Aead::new(key.into()).decrypt_inout_detached(&nonce.into(), &[], InOutBuf::from(text), tag.into()).ok()
+            Ccm8::new(key.into()).decrypt_inout_detached(&nonce.into(), &[], InOutBuf::from(text), tag.into()).ok()
         });
         opened.is_some()
     }

@@ -85,12 +85,13 @@ fn a_board_that_has_missed_a_command_waits_for_the_other_one() {
 #[test]
 fn begin_rescues_the_last_log_beside_a_blank_witness() {
     let (machine, [lost, ..]) = running_with(PAIR, 6);
-    let state = machine.state();
+    machine.send(NOTE, &[7, 0]);
+    machine.run_for(seconds(1));
     [lost, WITNESS].into_iter().for_each(|board| machine.replace(board));
     assert_stays(&machine, seconds(14), || machine.active().is_none());
     assert!(machine.to_string().contains("hold BEGIN on the surviving board"), "{machine}");
     machine.rescue(1 - lost);
-    assert!(state != Pump::default() && machine.state() != Pump::default());
+    assert_eq!(machine.state().last_note, 7);
     machine.cut_power(1 - lost);
     machine.run_until(|| machine.active() == Some(lost));
 }
