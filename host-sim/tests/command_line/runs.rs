@@ -241,19 +241,18 @@ fn an_input_error_is_one_line() {
 #[test]
 fn sizes_and_times_can_have_units() {
     write("dump", "x");
-    // No-break spaces, because `quoring` splits the arguments at ordinary ones.
-    for (size, bytes) in [("2k", 2048), ("4KiB", 4096), ("4\u{a0}kB", 4096), ("1M", 1 << 20), ("0X8_C0fb", 0x8_C0FB)] {
+    for (size, bytes) in [("2k", 2048), ("4KiB", 4096), ("1.5kB", 1536), ("1M", 1 << 20), ("0X8_C0fb", 0x8_C0FB)] {
         quoring(format!("inspect dump --offset {size}")).refused(&format!("byte {bytes} is beyond"));
     }
-    for size in ["", "k", "-1", "0x", "0x4k", "0x100000000", "2x", "1.5k", "5000M", "2k2", "32", "2M"] {
+    for size in ["", "k", "-1", "0x", "0x4k", "0x100000000", "2x", "5000M", "2k2", "32", "2M"] {
         quoring(format!("{WEAR}={size}")).refused("invalid value");
     }
     quoring(format!("{WEAR} 1M")).text(0);
     let within = |time: &str| quoring(format!("{BOUND} --write 0ms --timeout 1s --within={time}"));
-    for (time, micros) in [("300us", 300), ("20ms", 20_000), ("20", 20_000), ("0.5s", 500_000), ("2\u{a0}ms", 2_000)] {
+    for (time, micros) in [("300us", 300), ("20ms", 20_000), ("20", 20_000), ("0.5s", 500_000), ("1m", 60_000_000)] {
         assert_eq!(within(time).json(1)["within"]["us"], micros);
     }
-    for time in ["", "0.5", "ms", "-1ms", "1h", "NaNs", "4000s"] {
+    for time in ["", "0.5", "ms", "-1ms", "2h", "NaNs", "4000s"] {
         within(time).refused("invalid value");
     }
 }

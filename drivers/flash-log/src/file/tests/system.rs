@@ -50,8 +50,9 @@ fn a_new_log_gets_its_name_only_when_it_is_durable() {
 #[test]
 fn a_machine_has_claimed_a_log_only_when_its_number_is_durable() {
     let scratch = Scratch::with_log();
-    symlink("/dev/null", scratch.0.join("board")).unwrap();
-    let claimed = open(&scratch.0).unwrap().claim(NonZeroU32::MIN);
+    let (mut log, board) = (open(&scratch.0).unwrap(), scratch.0.join("board"));
+    fs::remove_file(&board).and_then(|()| symlink("/dev/null", &board)).unwrap();
+    let claimed = log.claim(NonZeroU32::MIN);
     assert!(matches!(claimed, Err(Error::Io(IoError { action: "sync", .. }))));
 }
 
