@@ -4,6 +4,7 @@ use core::fmt;
 
 use quoring_core::wire::FrameError;
 use quoring_core::{ClusterId, Config, ConfigError, NodeId, WitnessAction, WitnessRecord, WitnessVote};
+use quoring_flash_log::paged::starts_log_page;
 use quoring_ring::Crc32c;
 
 use crate::store::medium::{Defect, Geometry, Medium};
@@ -16,6 +17,9 @@ pub(crate) const BUFFER: usize = quoring_core::Witness::FRAME;
 
 /// The number of pages that store the last vote.
 const PAGES: u32 = 2;
+
+/// How many bytes of a blank page may have flipped bits. More of them count as data.
+const DAMAGED_BYTES: usize = 8;
 
 /// How often a page is read before it counts as one without a vote.
 const ATTEMPTS: u32 = 8;
@@ -182,20 +186,21 @@ impl<M: Medium> Voter<M> {
 fn has_foreign_data<M: Medium>(medium: &mut M) -> bool {
     let Geometry { word, page, pages, erased, .. } = medium.geometry();
     let step = WitnessVote::SIZE.max(medium.read_size() as usize);
-    let mut has = |at: u32, test: &dyn Fn(&[u8]) -> bool| {
-        let mut bytes = [0; 32];
-        bytes.get_mut(..step).is_some_and(|bytes| medium.read(at, bytes).is_ok() && test(bytes))
-    };
-    if (0..pages).any(|number| has(number * page, &quoring_flash_log::paged::starts_log_page)) {
+    let mut buffer = [0; 32];
+    let Some(bytes) = buffer.get_mut(..step) else { return false };
+    if (0..pages).any(|number| medium.read(number * page, bytes).is_ok() && starts_log_page(bytes)) {
         return true;
     }
     let Some(erased) = erased else { return false };
     // A damaged vote, or one of another cluster, may be replaced.
-    let mut at = page + word.max(step as u32);
-    while at < PAGES * page && !has(at, &|bytes| bytes.iter().any(|&byte| byte != erased)) {
+    let (mut at, mut written) = (page + word.max(step as u32), 0);
+    while at < PAGES * page {
+        if medium.read(at, bytes).is_ok() {
+            written += bytes.iter().filter(|&&byte| byte != erased).count();
+        }
         at += step as u32;
     }
-    at < PAGES * page
+    written > DAMAGED_BYTES
 }
 
 /// Returns the vote on a page. After a power loss, error correction may report a torn one.

@@ -98,6 +98,7 @@ impl Cluster {
     pub(crate) fn restart_all(&mut self) {
         self.kill_all();
         (0..3).for_each(|node| self.restart(node));
+        until("the key, which clients need", || self.folder.join("cluster.key").exists());
     }
 
     /// Restarts the three nodes one by one with a list of four nodes, and starts the fourth one.

@@ -169,6 +169,13 @@ fn a_witness_refuses_flash_with_other_data() {
 }
 
 #[test]
+fn a_blank_witness_starts_with_a_few_flipped_bits() {
+    let mut flash = MockFlash::new(GEOMETRIES[0]);
+    (1..=3).for_each(|byte| flash.flip_bit(2 * GEOMETRIES[0].page - byte, 0));
+    assert_eq!(Witness::new(&config(), network()[2], &mut flash).wait().err(), None);
+}
+
+#[test]
 fn a_witness_with_a_wrong_configuration_or_medium_does_not_start() {
     let error = |config, pages| Witness::new(&config, network()[2], eeprom(pages)).wait().err();
     assert_eq!(error(Config { id: node_id(1), ..config() }, 2), Some(WitnessError::Config(ConfigError::Witness)));
