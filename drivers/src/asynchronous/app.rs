@@ -132,6 +132,7 @@ impl<'a, P: Platform> Committed<'a, P> {
         }
     }
 
+    #[inline]
     fn begin_step(&mut self, step: NextStep) -> Step<'_, 'a, P> {
         match step {
             NextStep::Apply => {

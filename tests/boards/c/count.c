@@ -7,9 +7,9 @@
 
 #include "console.h"
 #include "quoring.h"
+#include "quoring_updates.h"
 #ifdef CRC_UNIT
 #include "quoring_stm32.h"
-#include "quoring_updates.h"
 #endif
 
 enum { NODES = 3, FRAME = 256, LOG_PAGES = 8, PAGE = 4096, REQUESTS = 4, QUEUE = 16 };

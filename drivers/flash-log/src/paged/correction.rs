@@ -67,6 +67,9 @@ impl Corrections {
 /// distance of the byte from the end, and the mask of the bit.
 pub(super) fn wrong_bit(syndrome: u32, bytes: u32) -> Option<(u32, u8)> {
     const POLYNOMIAL: u32 = 0x82F6_3B78;
+    if syndrome == 0 {
+        return None;
+    }
     // The syndrome of the last bit, and then that of each bit before it.
     let mut candidate = 1_u32 << 31;
     for bit in 0..8 * bytes {

@@ -59,9 +59,8 @@ impl IdConflict {
 impl Simulation {
     /// Starts a second board with the id of `node`, when that node follows a leader or is one.
     pub(super) fn add_second_board(&mut self, node: usize, tries: u32) {
-        // If the other boards are blank, too, they may have heard nothing of the first one. No rule
-        // can then keep them from starting a new cluster. Known limit: "Blank boards start a second
-        // cluster".
+        // If the other boards are blank, too, they may have heard nothing of the first one. Without
+        // commissioning, no rule can then keep them from starting a new cluster.
         let has_log = |other: usize| other != node && self.world.checkers.borrow().logs[other].end() > 0;
         let is_known = self.options.nodes == 1 || (0..self.options.nodes).any(has_log);
         // A first board that must recover again is no better than the second, and either may stop.
