@@ -14,9 +14,6 @@ function(add_image name)
 endfunction()
 
 add_image(count count.c)
-if(QUORING_TARGET MATCHES "-small$")
-  target_compile_definitions(count PRIVATE WITHOUT_DIGESTS)
-endif()
 add_image(sizes sizes.c)
 add_image(least least.c)
 
@@ -32,6 +29,11 @@ add_image(count_crc count.c "${port}/stm32_crc.c")
 target_include_directories(count_crc PRIVATE . "${port}")
 target_compile_definitions(count_crc PRIVATE CRC_UNIT QUORING_STM32G0 QUORING_STM32_MODEL="unit_in_ram.h")
 set_source_files_properties("${port}/stm32_crc.c" PROPERTIES COMPILE_OPTIONS -mcpu=cortex-m0plus)
+
+if(QUORING_TARGET MATCHES "-small$")
+  target_compile_definitions(count PRIVATE WITHOUT_DIGESTS)
+  target_compile_definitions(count_crc PRIVATE WITHOUT_DIGESTS)
+endif()
 
 # The name of each of these images lists its macros.
 foreach(name CAN SEALED_CAN SECOND_CAN SECOND_SEALED_CAN RS485 TIME VERSIONS DIGESTS WITNESS CRC TIMEOUTS DIAGNOSIS
