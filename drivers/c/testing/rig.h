@@ -369,6 +369,8 @@ void qrig_delay_recovery(port_t *port, uint64_t frame_us);
 /* rig_history.c */
 void qrig_watch_app(board_t *board);
 void qrig_check_first_state(board_t *board);
+/* Returns the likely cause of different states. */
+const char *qrig_explain_difference(bool has_restored);
 void qrig_check_state(board_t *board, const quoring_status_t *status);
 /* Begins a new lineage, which has the entries up to this one. */
 void qrig_forget_history(quoring_rig_t *rig, uint64_t last);

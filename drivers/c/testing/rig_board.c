@@ -265,7 +265,12 @@ bool qrig_inspect(board_t *board)
     board->clock_reads = 0;
     if (board->witness) board->status.halt = quoring_witness_halt(board->witness);
     int halt = (int)board->status.halt;
-    if (halt) qrig_report_stop(board, "has halted", quoring_text(halt));
+    if (halt == QUORING_E_DIVERGED && !board->rig->config.goes_on_after_halt) {
+        qrig_fail(board->rig, "board %u has halted, because its state differs. %s", board->id,
+                  qrig_explain_difference(board->has_restored));
+    } else if (halt) {
+        qrig_report_stop(board, "has halted", quoring_text(halt));
+    }
     if (!halt && board->node) qrig_check_state(board, &board->status);
     if (runs_node(board) && !board->status.is_recovering) board->is_replaced = false;
     qrig_note_lease(board);

@@ -109,14 +109,17 @@ static void check_pointers(const board_t *board, bytes_t state)
 static const char OTHER_FIRMWARE[] = " Or it is because their firmware differs: new fields must begin at 0, and `apply` "
                                      "may change them or its rules only if quoring_entry() has the new version.";
 
+const char *qrig_explain_difference(bool has_restored)
+{
+    if (has_restored) return "One has restored a snapshot, so `save` or `restore` probably forgets a field.";
+    return "Probably `apply` uses a clock, a random number or a variable outside of the state, or copies a pointer or "
+           "the padding of a structure.";
+}
+
 static const char *likely_cause(const board_t *board, const outcome_t *first, uint64_t index)
 {
     if (index == 0) return "`boot` must reset the whole state, to the same bytes on all boards and without a pointer.";
-    if (board->has_restored || first->has_restored) {
-        return "One has restored a snapshot, so `save` or `restore` probably forgets a field.";
-    }
-    return "Probably `apply` uses a clock, a random number or a variable outside of the state, or copies a pointer or "
-           "the padding of a structure.";
+    return qrig_explain_difference(board->has_restored || first->has_restored);
 }
 
 static void compare_state(board_t *board, uint64_t index)
