@@ -249,7 +249,7 @@ fn sizes_and_times_can_have_units() {
     }
     quoring(format!("{WEAR} 1M")).text(0);
     let within = |time: &str| quoring(format!("{BOUND} --write 0ms --timeout 1s --within={time}"));
-    for (time, micros) in [("300us", 300), ("20ms", 20_000), ("20", 20_000), ("0.5s", 500_000), ("1m", 60_000_000)] {
+    for (time, micros) in [("300us", 300), ("20ms", 20_000), ("20", 20_000), ("0.5s", 500_000), ("2msec", 2_000)] {
         assert_eq!(within(time).json(1)["within"]["us"], micros);
     }
     for time in ["", "0.5", "ms", "-1ms", "2h", "NaNs", "4000s"] {
