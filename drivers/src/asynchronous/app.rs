@@ -132,7 +132,6 @@ impl<'a, P: Platform> Committed<'a, P> {
         }
     }
 
-    #[inline]
     fn begin_step(&mut self, step: NextStep) -> Step<'_, 'a, P> {
         match step {
             NextStep::Apply => {

@@ -44,6 +44,11 @@ impl Corrections {
 
     /// Corrects the bytes that were read from offset `start` on.
     pub(super) fn apply(&self, start: u32, bytes: &mut [u8]) {
+        // Each read comes here, and corrections are rare.
+        let [first, second, third, fourth] = &self.bits;
+        if first.mask | second.mask | third.mask | fourth.mask == Correction::NONE.mask {
+            return;
+        }
         for bit in self.bits.iter().filter(|bit| bit.mask != Correction::NONE.mask) {
             if let Some(byte) = bytes.get_mut(bit.at.wrapping_sub(start) as usize) {
                 *byte = if bit.mask.is_power_of_two() { *byte | bit.mask } else { *byte & bit.mask };
@@ -67,9 +72,6 @@ impl Corrections {
 /// distance of the byte from the end, and the mask of the bit.
 pub(super) fn wrong_bit(syndrome: u32, bytes: u32) -> Option<(u32, u8)> {
     const POLYNOMIAL: u32 = 0x82F6_3B78;
-    if syndrome == 0 {
-        return None;
-    }
     // The syndrome of the last bit, and then that of each bit before it.
     let mut candidate = 1_u32 << 31;
     for bit in 0..8 * bytes {
